@@ -63,5 +63,8 @@ outcomes:
     from: item.from
     id: item['message-headers']
     subject: item.subject
+    raw: item['body-mime']
     text: ["item['stripped-text']", "item['body-plain']"]
+    html: item['body-html']
+    attachments: item.file_names
     automatic: item['message-headers']

@@ -70,5 +70,8 @@ outcomes:
     from: item.FromFull.Email
     id: item.MessageID
     subject: item.Subject
+    raw: item.RawEmail
     text: [item.StrippedTextReply, item.TextBody]
+    html: item.HtmlBody
+    attachments: item.Attachments.map(file, file.Name)
     automatic: item.Headers

@@ -1,7 +1,7 @@
 # Resend: https://resend.com/docs/api-reference/emails/send-email
 #
-# Create a webhook that points at this provider's webhook URL, and set `webhook_secret` to its signing secret. Resend
-# reports replies without their body and headers.
+# Create a webhook that points at this provider's webhook URL, and set `webhook_secret` to its signing secret. The
+# text of a reply has to be fetched, which needs an API key with full access.
 channel: email
 needs: [api_key, from]
 idempotent: 24h
@@ -60,4 +60,15 @@ outcomes:
     - {when: "item.type == 'email.complained'", is: complained}
     - {when: "item.type == 'email.opened'", is: opened}
     - {when: "item.type == 'email.clicked'", is: clicked}
-  replies: {when: "item.type == 'email.received'", from: item.data.from, id: item.data.email_id, email_id: item.data.message_id, subject: item.data.subject, at: item.created_at}
+  replies:
+    when: "item.type == 'email.received'"
+    from: item.data.from
+    id: item.data.email_id
+    email_id: item.data.message_id
+    subject: item.data.subject
+    at: item.created_at
+    fetch: "https://api.resend.com/emails/receiving/{{ item.data.email_id }}?html_format=cid"
+    text: item.text
+    html: item.html
+    attachments: item.attachments.map(file, file.filename)
+    automatic: item.headers

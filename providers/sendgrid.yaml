@@ -62,4 +62,13 @@ outcomes:
     - {when: "item.event in ['unsubscribe', 'group_unsubscribe']", is: unsubscribed}
     - {when: "item.event == 'open'", is: opened}
     - {when: "item.event == 'click'", is: clicked}
-  replies: {when: has(item.envelope), from: item.from, id: item.headers, subject: item.subject, text: item.text, automatic: item.headers}
+  replies:
+    when: has(item.envelope)
+    raw: item.email
+    from: item.from
+    id: item.headers
+    subject: item.subject
+    text: item.text
+    html: item.html
+    attachments: item.file_names
+    automatic: item.headers

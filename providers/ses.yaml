@@ -74,3 +74,5 @@ outcomes:
     - {when: "item.complaint.complaintFeedbackType == 'not-spam'", is: delivered, at: item.complaint.timestamp}
     - {when: "item.eventType == 'Complaint'", is: complained, at: item.complaint.timestamp}
     - {when: item.subscription.newTopicPreferences.unsubscribeAll, is: unsubscribed, at: item.subscription.timestamp}
+  # A receipt rule's SNS action posts the whole email.
+  replies: {when: "item.notificationType == 'Received'", raw: item.content}

@@ -47,6 +47,7 @@ outcomes:
     from: body.From
     id: body.MessageSid
     text: [body.Body, body.ButtonText]
+    attachments: "body.filter(name, name.startsWith('MediaContentType')).map(name, body[name])"
     payload: body.ButtonPayload
     keyword: body.OptOutType
     # Twilio replies to its standard English keywords itself, except on short codes.

@@ -1,7 +1,7 @@
 # WhatsApp Cloud API: https://developers.facebook.com/documentation/business-messaging/whatsapp
 #
-# Subscribe this provider's webhook URL to `messages`. Set `webhook_password` to the webhook's verify token, and
-# `webhook_secret` to the app secret.
+# Subscribe this provider's webhook URL to `messages` and `user_preferences`. Set `webhook_password` to the webhook's
+# verify token, and `webhook_secret` to the app secret.
 #
 # Free-form text is delivered only within 24 hours of the customer's last message. After that, the template must use its
 # `held` field to name a provider template that Meta has approved.
@@ -23,9 +23,17 @@ request:
       name: "{{ held.name }}"
       language: {code: "{{ held.language }}"}
       components:
+        - $when: has(held.image)
+          type: header
+          parameters: [{type: image, image: {link: "{{ held.image }}"}}]
         - $when: size(held.parameters) > 0
           type: body
           parameters: "{{ held.parameters.map(text, {'type': 'text', 'text': text}) }}"
+        - $each: held.links
+          type: button
+          sub_type: url
+          index: "{{ string(entry.index) }}"
+          parameters: [{type: text, text: "{{ entry.suffix }}"}]
 # Errors are matched by code, because Meta does not guarantee the HTTP status. No code means that a number is
 # permanently invalid.
 answers:
@@ -55,12 +63,27 @@ outcomes:
     - {when: "item.errors[0].code == 131050", is: unsubscribed}
     - {when: "item.status == 'failed'", is: undelivered}
   replies:
-    each: body.entry.changes.value.messages
-    # Meta may omit the phone number of a user who has a username. If `contacts` does not have it either, the node logs
-    # a warning.
+    each: [body.entry.changes.value.messages, body.entry.changes.value.user_preferences]
+    when: "!has(item.reaction) && (!has(item.category) || item.category == 'marketing_messages')"
+    # Meta may omit the phone number of a user who has a username. If `contacts` does not have it either, health warns.
     from: >-
-      has(item.from) ? item.from :
+      has(item.from) ? item.from : has(item.wa_id) ? item.wa_id :
       body.entry[0].changes[0].value.contacts.filter(contact, contact.user_id == item.from_user_id)[0].wa_id
     id: item.id
-    text: [item.text.body, item.button.text, item.interactive.button_reply.title, item.interactive.list_reply.title]
+    text:
+      - item.text.body
+      - item.button.text
+      - item.interactive.button_reply.title
+      - item.interactive.list_reply.title
+      - item.image.caption
+      - item.video.caption
+      - item.document.caption
+      - "string(item.location.latitude) + ', ' + string(item.location.longitude)"
+      - item.system.body
+      - item.detail
+    attachments: >-
+      has(item.document) && has(item.document.filename) ? item.document.filename :
+      item.type in ['text', 'button', 'interactive', 'system'] ? null : item.type
+    payload: [item.button.payload, item.interactive.button_reply.id, item.interactive.list_reply.id]
+    keyword: "item.value + ' marketing'"
     at: item.timestamp

@@ -1,6 +1,8 @@
 //! What a node spends when a company has many documents, long histories and frequent publishes, relative to a small
-//! company. The subcommand `merges` measures what merged customers cost, and `jobs` the jobs that users wait for.
+//! company. The subcommand `merges` measures what merged customers cost, `jobs` the jobs that users wait for, and
+//! `fan-outs` an event for the members of a list.
 
+mod fan_outs;
 mod jobs;
 mod merges;
 mod node;
@@ -66,6 +68,7 @@ struct Options {
 
 #[derive(Debug, Clone, clap::Subcommand)]
 enum OtherBenchmark {
+    FanOuts(fan_outs::FanOutBenchmark),
     Jobs(jobs::JobsBenchmark),
     Merges(merges::MergeBenchmark),
 }
@@ -78,6 +81,7 @@ async fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     match &options.other {
+        Some(OtherBenchmark::FanOuts(fan_outs)) => return fan_outs.run(&binary).await,
         Some(OtherBenchmark::Jobs(jobs)) => return jobs.run(&binary).await,
         Some(OtherBenchmark::Merges(merges)) => return merges.run(&binary).await,
         None => {}

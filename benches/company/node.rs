@@ -83,6 +83,15 @@ impl MeasuredNode {
         self.wait_until_idle().await
     }
 
+    /// Kills the node, and starts it again.
+    pub async fn crash(&mut self) -> anyhow::Result<()> {
+        let node = self.cluster.node_mut(1);
+        node.kill().await?;
+        node.start()?;
+        node.wait_until_ready(WAIT_MAX).await?;
+        Ok(())
+    }
+
     /// Waits for a second in which the node does almost nothing.
     pub async fn wait_until_idle(&mut self) -> anyhow::Result<()> {
         let began = Instant::now();

@@ -20,7 +20,7 @@ pub fn one_line() -> Value {
     json!({"text": "Dear {{ customer.first_name }}, the seeds have arrived. {{ unsubscribe_url }}"})
 }
 
-/// The content of a designed email: 20 blocks and about 53 KB of HTML, with 20 tracked links and UTM parameters.
+/// The content of a designed email: 20 blocks, with 20 tracked links and UTM parameters.
 pub fn designed() -> Value {
     let paragraph =
         "Sow them indoors now – they’ll need **warmth**, plenty of light, and a little water on every second day. ";

@@ -233,7 +233,7 @@ groups:
         expr: max by (job, cluster, channel) (baton_channel_paused) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Channel {{ $labels.channel }} is paused because of bounces or complaints: run `baton cluster kill-switch` for details"
+          summary: "Channel {{ $labels.channel }}, or a journey on it, is paused because of bounces or complaints: run `baton cluster kill-switch` for details"
           read: "docs/operations/troubleshooting.md#a-channel-is-paused"
       - alert: BatonRuleFails
         expr: max by (job, cluster, document) (baton_rule_failing) > 0

@@ -13,8 +13,9 @@ use protox::prost_reflect::prost::Message as _;
 const PROTO_ROOT: &str = "../../proto";
 
 /// Every `.proto` file, relative to `PROTO_ROOT`.
-const PROTO_FILES: [&str; 26] = [
+const PROTO_FILES: [&str; 27] = [
     "baton/v1/event.proto",
+    "baton/v1/fan_out.proto",
     "baton/v1/decision.proto",
     "baton/v1/definition.proto",
     "baton/v1/message.proto",

@@ -139,6 +139,7 @@ async fn node_serves_reflection_health_and_metrics() {
                 "baton.v1.DefinitionService",
                 "baton.v1.DraftService",
                 "baton.v1.EventService",
+                "baton.v1.FanOutService",
                 "baton.v1.FeedService",
                 "baton.v1.InboxService",
                 "baton.v1.InsightService",

@@ -20,6 +20,7 @@ mod delivery;
 mod demo;
 mod diagnose;
 mod draft_counts;
+mod embeddings_limits;
 mod end_to_end;
 mod erasure;
 mod event_names;

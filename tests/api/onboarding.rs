@@ -2,6 +2,7 @@
 
 mod blocks;
 mod contacts;
+mod repeated_imports;
 mod sign_up;
 mod suppressions;
 

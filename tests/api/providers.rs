@@ -14,6 +14,7 @@ mod limits;
 mod other_recipients;
 mod push;
 mod quoted_links;
+mod received_emails;
 mod recipient_pages;
 mod replies;
 mod suite;

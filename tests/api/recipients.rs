@@ -1,12 +1,16 @@
 //! Whether a person may be contacted, and whether each message reaches the person that it was for. Judged by what
 //! providers receive.
 
+mod app_preferences;
 mod combinations;
 mod erasure;
+mod fan_outs;
 mod fixture;
 mod guests;
 mod isolation;
 mod opt_outs;
 mod own_address;
 mod restores;
+mod services;
 mod splits;
+mod subscribers;

@@ -193,8 +193,14 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
         if known["get"]["devices"].is_null() {
             customer.as_object_mut().unwrap().remove("devices");
         }
+        // No release up to format 9 has reported these.
+        customer.as_object_mut().unwrap().retain(|field, _| !["identity", "permissions"].contains(&field.as_str()));
         assert_eq!(customer, known["get"], "{id}");
-        let timeline = ask(&["customer", "timeline", id]).await;
+        let mut timeline = ask(&["customer", "timeline", id]).await;
+        // The node applies its retention to customers whose timers an earlier release has armed for later.
+        let newest = known["timeline"]["entries"][0]["number"].as_u64();
+        let is_sweep = |it: &Value| it["number"].as_u64() > newest && it["routine"] == true && it["records"].is_null();
+        timeline["entries"].as_array_mut().unwrap().retain(|entry| !is_sweep(entry));
         assert!(includes(&timeline, &known["timeline"]), "{id}: {timeline}\ninstead of\n{}", known["timeline"]);
         let messages = ask(&["message", "list", "--customer", id]).await;
         let messages = by_id(&messages, &mut attempts);
@@ -242,8 +248,9 @@ async fn released_data_directory_opens_intact() {
         let mut node = NodeProcess::open(directory).await;
         check_responses(&node, &answers).await;
         if format < 9 {
-            eventually("customers are converted", async || node.log().contains("converted customers").then_some(()))
-                .await;
+            let shards = json_output(&node, &["cluster", "status"]).await["shards"].as_array().unwrap().len();
+            let converted = || node.log().matches("all customers of the shard are in format 9").count();
+            eventually("every shard is converted", async || (converted() >= shards).then_some(())).await;
         } else {
             let listed = json_output(&node, &["feed", "list"]).await;
             assert!(includes(&listed["consumers"][0], &answers["consumer"]), "{listed}");

@@ -25,7 +25,10 @@ async fn spec_and_library_payloads_are_accepted() {
         call.entry("anonymousId").or_insert("reader".into());
         call.retain(|name, _| !["timestamp", "originalTimestamp", "receivedAt", "sentAt"].contains(&name.as_str()));
         let path = format!("/v1/{}", call.get("type").or(call.get("action")).unwrap().as_str().unwrap());
-        assert_eq!(shop.post(&path, &printed["payload"]).await.json(), json!({"success": true}), "{printed}");
+        let mut body = shop.post(&path, &printed["payload"]).await.json();
+        let warnings = body.as_object_mut().unwrap().remove("warnings");
+        assert!(warnings.is_some() || printed["payload"]["event"] != "Unsubscribed", "it resembles a special event");
+        assert_eq!(body, json!({"success": true}), "{printed}");
     }
     let calls =
         json!({"batch": clicks("ada", 2).collect::<Vec<_>>(), "context": {"locale": "de"}, "writeKey": shop.key});

@@ -31,11 +31,13 @@ async fn cells_cannot_act_as_formulas_and_json_is_exact() {
     let traits = r#"-t note==1+"1" -t debt=-5 -t id=9007199254740993 -t address={"city":"Köln;=2"} -t secret=1"#;
     caller.run(&format!("event send @ada {traits}")).await;
     caller.run("event send bob -t debt=1").await;
-    let (output, csv) = export(&caller, "a.CSV", "note,debt,id,address.city,emial").await;
+    let (output, csv) = export(&caller, "a.CSV", "note,debt,id,address.city,emial --without-permissions").await;
     assert!(output.contains("1 member written") && output.contains("no member has the trait `emial`"), "{output}");
     assert_eq!(csv.lines().nth(1).unwrap(), r#""'@ada","'=1+""1""",-5,9007199254740993,"Köln;=2","""#);
-    let line: Value = export(&caller, "a.jsonl", "note,id").await.1.parse().unwrap();
+    let line: Value = export(&caller, "a.jsonl", "note,id --without-permissions").await.1.parse().unwrap();
     assert_eq!(line, json!({"customer_id": "@ada", "traits": {"note": "=1+\"1\"", "id": 9_007_199_254_740_993_u64}}));
+    let header = r#""customer_id","debt","permitted_topics","permitted_purposes""#;
+    assert_eq!(export(&caller, "a.csv", "debt").await.1.lines().next(), Some(header));
     assert!(caller.try_run("segment export al a.csv").await.unwrap_err().contains("does not exist"));
 }
 

@@ -69,7 +69,14 @@ async fn the_guide_works_as_written() {
 
 #[tokio::test]
 async fn the_tests_of_the_example_journeys_pass() {
-    for directory in ["journeys", "examples/retargeting", "examples/advocacy", "examples/conversations"] {
+    for directory in [
+        "journeys",
+        "examples/retargeting",
+        "examples/advocacy",
+        "examples/conversations",
+        "examples/saas",
+        "examples/bookings",
+    ] {
         let command = format!("baton test '{}/../{directory}'", env!("CARGO_MANIFEST_DIR"));
         Project::new().check(&command, 0, "passed, 0 failed").await;
     }

@@ -16,6 +16,9 @@ use crate::harness::{accepted, baton, eventually, identify, track};
 
 const REPOSITORY_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
+/// How the manual begins a call of the JSON API.
+const API_CALL: &str = "curl http://127.0.0.1:7400";
+
 /// A `baton dev` node, and the working directory for commands.
 struct Terminal {
     directory: TempDir,
@@ -30,8 +33,9 @@ impl Terminal {
     /// Runs the command that starts the node, on free ports.
     async fn start(command: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        std::os::unix::fs::symlink(Path::new(REPOSITORY_ROOT).join("journeys"), directory.path().join("journeys"))
-            .unwrap();
+        for name in ["journeys", "examples"] {
+            std::os::unix::fs::symlink(Path::new(REPOSITORY_ROOT).join(name), directory.path().join(name)).unwrap();
+        }
         let command = format!("exec {command} --grpc 127.0.0.1:0 --http 127.0.0.1:0");
         let mut node = shell(directory.path(), &command).stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(node.stdout.take().unwrap()).lines();
@@ -56,7 +60,8 @@ impl Terminal {
     /// Follows a page block by block, and returns how many delivered messages its `cat` command shows.
     ///
     /// A YAML block that begins with `# NAME` is saved under that name, and a text block quotes the last command's
-    /// output. `<ID>` stands for the first message of the last `baton message list`.
+    /// output. `<ID>` stands for the first message of the last `baton message list`, or the id in the last
+    /// response to `curl`.
     async fn follow(&self, path: &str) -> usize {
         let text = page::read(path);
         let mut output = String::new();
@@ -71,7 +76,7 @@ impl Terminal {
             } else if language == "sh" {
                 for command in commands(block) {
                     output = self.run_page_command(&command, &listed).await;
-                    if command.starts_with("baton message list") {
+                    if command.starts_with("baton message list") || command.starts_with(API_CALL) {
                         listed.clone_from(&output);
                     } else if command.starts_with("cat ") {
                         delivered = output.lines().count();
@@ -98,6 +103,12 @@ impl Terminal {
                 })
                 .await;
                 self.run(command).await
+            }
+            _ if command.starts_with(API_CALL) => {
+                let response: Value = listed.parse().unwrap_or_default();
+                let id = response["id"].as_str().or(response["message_id"].as_str()).unwrap_or_default();
+                let call = format!("curl --silent --show-error --fail {}", self.endpoint);
+                self.run(&command.replace(API_CALL, &call).replace("<ID>", id)).await
             }
             _ if command.contains("<ID>") => self.run(&command.replace("<ID>", &id(listed))).await,
             _ => self.run(command).await,
@@ -202,6 +213,9 @@ async fn the_readme_and_the_tutorials_deliver_their_messages() {
         ("README.md", 1),
         ("docs/getting-started/first-journey.md", 3),
         ("docs/guides/transactional-message.md", 1),
+        ("docs/guides/bookings.md", 2),
+        ("docs/guides/saas.md", 3),
+        ("docs/guides/services.md", 0),
         ("docs/guides/newsletter.md", 1),
         ("docs/guides/recipient-pages.md", 1),
         ("docs/guides/message-options.md", 1),

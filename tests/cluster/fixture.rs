@@ -150,14 +150,20 @@ impl ClusterFixture {
 
     /// Waits until each node that runs leads as many shards as the others.
     pub(crate) async fn wait_for_even_leadership(&mut self) {
-        eventually("nodes lead evenly", async || {
-            let leaders = self.wait_for_agreed_leaders().await;
-            let running =
-                self.cluster.nodes_mut().iter_mut().filter_map(|node| node.is_running().then(|| node.number()));
-            let counts: Vec<_> = running.map(|node| leaders.count_for(node)).collect();
-            (counts.iter().max()? - counts.iter().min()? <= 1).then_some(())
-        })
-        .await;
+        // The time limit is for each improvement, because more shards need more transfers.
+        let mut spread = None;
+        while spread.is_none_or(|spread| spread > 1) {
+            let before = spread;
+            let improved = eventually("nodes lead more evenly", async || {
+                let leaders = self.wait_for_agreed_leaders().await;
+                let running =
+                    self.cluster.nodes_mut().iter_mut().filter_map(|node| node.is_running().then(|| node.number()));
+                let counts: Vec<_> = running.map(|node| leaders.count_for(node)).collect();
+                Some(counts.iter().max()? - counts.iter().min()?)
+                    .filter(|now| before.is_none_or(|before| *now < before))
+            });
+            spread = Some(improved.await);
+        }
     }
 
     /// Waits until a node that was started has read its disk, and takes part: only then does it count for a quorum.

@@ -21,7 +21,8 @@ async fn a_node_without_a_quorum_is_soon_not_ready_and_says_why() {
     let _turn = lock_cluster_tests().await;
     let mut cluster = three_nodes().await;
     sleep(IDLE).await;
-    assert!(cluster.node(1).is_ready().await);
+    // On a busy machine, the balancer may still be transferring a shard.
+    cluster.wait_until_ready(READY_MAX).await.unwrap();
     for number in [2, 3] {
         cluster.node_mut(number).kill().await.unwrap();
     }

@@ -34,7 +34,10 @@ async fn after_a_quarter_the_company_can_read_everything_and_its_books_balance()
             1 => shop::announce_a_parcel_on_every_channel(company).await,
             2 => marketing::send_a_newsletter(company, "january").await,
             3 => support::answer_a_complaint(company).await,
-            4 => support::repair_failed_messages(company).await,
+            4 => {
+                support::repair_failed_messages(company).await;
+                support::answer_a_stranger(company).await;
+            }
             5 => analytics::train_models(company).await,
             6 => marketing::send_a_newsletter(company, "february").await,
             7 => support::tidy_up_customers(company).await,
@@ -43,7 +46,11 @@ async fn after_a_quarter_the_company_can_read_everything_and_its_books_balance()
             10 => marketing::revise_the_journeys(company).await,
             11 => marketing::narrow_the_advertising_audience(company).await,
             12 => marketing::send_a_newsletter(company, "march").await,
-            _ => platform::do_the_chores(company).await,
+            _ => {
+                shop::restock_a_tea(company).await;
+                support::unite_a_reader_and_their_account(company).await;
+                platform::do_the_chores(company).await;
+            }
         }
         company.advance_to_monday().await;
         analytics::update_the_warehouse(company).await;

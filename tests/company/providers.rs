@@ -55,13 +55,15 @@ impl Providers {
         Self { server: FakeHttpServer::start(respond).await, records }
     }
 
-    /// The nodes' configuration of the providers `gateway` and `ads`.
+    /// The nodes' configuration of the providers `gateway` and `ads`, and of `office`, which only receives emails.
     pub(crate) fn settings(&self) -> String {
         let provider = format!(
             "{{type = 'webhook', url = '{}', secret = 'whsec_dGhlIHRlc3QgY29tcGFueQ=='}}",
             self.server.origin()
         );
-        format!("delivery.providers = {{gateway = {provider}, ads = {provider}}}")
+        let office =
+            "{type = 'smtp', host = '127.0.0.1', port = 1, from = 'shop@shop.example', webhook_password = 'open'}";
+        format!("delivery.providers = {{gateway = {provider}, ads = {provider}, office = {office}}}")
     }
 
     /// Responds with this status to all further requests about a customer or a list.

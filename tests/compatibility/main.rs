@@ -9,6 +9,7 @@ mod analytics;
 mod catch_up;
 mod conversations;
 mod erasures;
+mod fan_outs;
 mod feed;
 mod golden;
 mod merges;
@@ -22,6 +23,7 @@ mod rules;
 mod samples;
 mod sources;
 mod statistics;
+mod subscribers;
 mod suppression_list;
 
 use baton_customer::{
@@ -65,7 +67,13 @@ fn rows(format: DataFormat) -> Vec<RowWrite> {
 fn attempt_without_provider() -> HistoryRow {
     let reason = Reason::new(ReasonCode::Provider, "busy");
     let input = HistoryInput::Outcome { send: samples::RELEASED, outcome: AttemptOutcome::NotAttempted(reason) };
-    HistoryRow { number: InputNumber(2_000), at: Timestamp::UNIX_EPOCH, version: DefinitionsVersion(1), input }
+    HistoryRow {
+        number: InputNumber(2_000),
+        at: Timestamp::UNIX_EPOCH,
+        version: DefinitionsVersion(1),
+        format: None,
+        input,
+    }
 }
 
 fn text(row: &RowWrite) -> String {

@@ -278,7 +278,7 @@ fn inputs() -> Vec<HistoryRow> {
         .map(|(kind, number)| HistoryInput::Event {
             event: event(number, kind),
             traits: fields(),
-            from_the_future: true,
+            arrival: baton_customer::EventArrival::FromTheFuture,
         })
         .collect();
     inputs.extend([
@@ -321,7 +321,8 @@ fn inputs() -> Vec<HistoryRow> {
     ];
     let report = |status| HistoryInput::Report { send, status, reported_at: at(46), detail: "250".to_owned() };
     inputs.extend(statuses.map(report));
-    let row = |(number, input)| HistoryRow { number: InputNumber(number), at: at(47), version: VERSION, input };
+    let row =
+        |(number, input)| HistoryRow { number: InputNumber(number), at: at(47), version: VERSION, format: None, input };
     (1..).zip(inputs).map(row).collect()
 }
 
@@ -460,6 +461,7 @@ pub fn full_customer(format: DataFormat) -> (Customer, Decision) {
         sends_expired: Vec::new(),
         memberships: vec![SegmentMemberChange { segment: id("vip"), entered: true }],
         addresses: Vec::new(),
+        sets: Vec::new(),
         approvals: vec![ApprovalChange { enrolment: ENROLMENT, is_waiting: true }],
         timers: timers().into_iter().map(|(timer, due)| TimerChange::Arm { due, timer }).collect(),
         outbox: vec![OutboxChange::Release(RELEASED)],

@@ -2,6 +2,7 @@
 //! recipient. Each email arrives once, or its message has the reason why not.
 
 mod invoice;
+pub(crate) mod mailbox;
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -114,6 +115,10 @@ pub(crate) struct EximServer {
 
 impl EximServer {
     pub(crate) async fn start() -> Result<Self, Skipped> {
+        Self::with_config(CONFIG).await
+    }
+
+    async fn with_config(config: &str) -> Result<Self, Skipped> {
         let exim = PathBuf::from("/usr/sbin/exim4");
         if !exim.exists() {
             return Err(Skipped("there is no Exim here: apt-get install exim4-daemon-light".to_owned()));
@@ -131,7 +136,7 @@ impl EximServer {
         let port = reserved.address().port();
         let path = directory.path().join("exim.conf");
         let own = format!("FOLDER = {}\nPORT = {port}\nGREETING = {GREETING_DELAY}\n", directory.path().display());
-        std::fs::write(&path, own + CONFIG).unwrap();
+        std::fs::write(&path, own + config).unwrap();
         let mut command = Command::new(exim);
         command.arg("-C").arg(&path).arg("-bdf").stdin(Stdio::null()).kill_on_drop(true);
         let server = Self { port, _process: command.spawn().unwrap(), _reserved: reserved, directory };

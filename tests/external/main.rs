@@ -22,6 +22,7 @@ mod recipient_pages;
 mod released_arms;
 mod released_binary;
 mod released_export;
+mod released_histories;
 mod released_nodes;
 mod s3_server;
 mod segment_libraries;
@@ -76,12 +77,14 @@ const CASES: &[Case] = &[
     ("each_email_arrives_once_or_fails_with_a_reason", || {
         Box::pin(mail_server::each_email_arrives_once_or_fails_with_a_reason())
     }),
+    ("late_bounces_and_replies_are_read_from_a_mailbox", || Box::pin(mail_server::mailbox::it_is_read())),
     ("page_cache_is_dropped_after_a_disk_failure", || {
         Box::pin(page_cache::page_cache_is_dropped_after_a_disk_failure())
     }),
     ("a_backup_in_a_bucket_comes_back_whole", || Box::pin(s3_server::a_backup_in_a_bucket_comes_back_whole())),
     ("a_cluster_lost_in_a_campaign_is_restored_from_its_archive", || Box::pin(s3_server::disaster::run())),
     ("an_export_to_a_bucket_has_each_event_once", || Box::pin(s3_server::an_export_has_each_event_once())),
+    ("last_release::histories_of_the_release_replay_as_decided", || Box::pin(released_histories::they_replay())),
     ("last_release::an_export_of_the_release_continues", || Box::pin(released_export::it_continues())),
     ("embeddings_label_texts_and_fall_back", || Box::pin(embeddings::they_label_texts_and_fall_back())),
     ("browser::an_agent_answers_an_angry_customer", || Box::pin(console::an_agent_answers())),
@@ -135,6 +138,7 @@ const CASES: &[Case] = &[
 ];
 
 const PUBLIC_DATA_CASES: &[Case] = &[
+    ("bounces_give_the_dead_addresses_of_its_file", || Box::pin(async { public_data::bounces() })),
     ("cdnow_gives_the_second_purchases_of_its_file", || Box::pin(public_data::cdnow())),
     ("hillstrom_gives_the_rates_of_its_file", || Box::pin(public_data::hillstrom())),
     ("online_retail_gives_a_caused_value_despite_the_large_orders_of_its_file", || {

@@ -1,6 +1,7 @@
 //! Public data sets give the same numbers through the API as from their files. They are not part of the repository:
 //! `BATON_DATA` names a directory with `cdnow/CDNOW_master.txt`, `hillstrom/customers.csv`, `online-retail/orders.csv`,
-//! and `campaigns.csv` and `campaign-households.csv` in `complete-journey/`.
+//! `campaigns.csv` and `campaign-households.csv` in `complete-journey/`, and `emails.tar.xz` and `labels.tsv` in
+//! `bounces/`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -8,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use baton_client::Answer;
 use baton_local_cluster::{LocalCluster, LocalClusterConfig};
+use baton_mail::{ReceivedEmail, RecipientOutcome};
 use baton_model::bucket::HashVersion::V2;
 use baton_wire::pb::v1 as pb;
 use jiff::ToSpan;
@@ -190,4 +192,33 @@ pub(crate) async fn online_retail() -> Result<String, Skipped> {
     let [low, high] = ["low", "high"].map(|end| mailing["caused_value"][end].as_f64().unwrap());
     assert!(low < 0.0 && 0.0 < high && mailing["uncapped_value"].is_number(), "{mailing}");
     Ok(mailing.to_string())
+}
+
+/// The reports are from `sisimai/set-of-emails`, and Sisimai has labelled each of their recipients.
+pub(crate) fn bounces() -> Result<String, Skipped> {
+    let labels = read("bounces/labels.tsv", '\t')?;
+    let emails = tempfile::tempdir().unwrap();
+    let archive = directory().unwrap().join("bounces/emails.tar.xz");
+    let unpack = ["-m", "tarfile", "--extract"];
+    assert!(
+        std::process::Command::new("python3").args(unpack).arg(archive).arg(emails.path()).status().unwrap().success()
+    );
+    // For the other and the dead addresses: how many were taken for dead, and how many there are.
+    let mut counts = [(0, 0); 2];
+    for row in labels {
+        let recipients = match baton_mail::read(&std::fs::read(emails.path().join(&row[0])).unwrap()) {
+            Some(ReceivedEmail::Report(report)) => report.recipients,
+            _ => Vec::new(),
+        };
+        for (index, label) in row[1].split(',').enumerate().filter(|(_, label)| *label != "none") {
+            let (found, all) = &mut counts[usize::from(["userunknown", "hostunknown", "hasmoved"].contains(&label))];
+            *found += u32::from(recipients.get(index).is_some_and(|it| it.outcome == RecipientOutcome::DeadAddress));
+            *all += 1;
+        }
+    }
+    let [(wrong, others), (found, dead)] = counts;
+    let summary =
+        format!("{found} of {dead} dead addresses are found, and {wrong} of {others} others are taken for dead");
+    assert!(dead > 0 && 100 * found >= 85 * dead && 100 * wrong <= 4 * others, "{summary}");
+    Ok(summary)
 }

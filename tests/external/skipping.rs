@@ -15,6 +15,6 @@ pub(crate) async fn it_fails_in_ci() -> Result<String, Skipped> {
     let in_ci = run("CI=true", "a_release_assigns").await.unwrap_err();
     assert!(in_ci.contains("0 passed; 1 failed") && in_ci.contains("BATON_RELEASED"), "{in_ci}");
     let without_data = run("CI=true", "of_its_file").await.unwrap();
-    assert!(without_data.contains("0 passed; 0 failed; 4 ignored"), "{without_data}");
+    assert!(without_data.contains("0 passed; 0 failed; 5 ignored"), "{without_data}");
     Ok("it is ignored elsewhere".to_owned())
 }

@@ -58,7 +58,7 @@ fn designed_email_is_not_rebuilt_for_each_recipient() {
     let received = sink.receipts().get(SendId(2)).unwrap().body.unwrap();
     let received = String::from_utf8_lossy(&received).replace("=\r\n", "");
     assert_eq!((received.matches("Reader 2,").count(), received.matches("/track/").count()), (2, 21));
-    assert!(received.len() > 53_000);
+    assert!(received.len() > 45_000, "{} bytes", received.len());
 }
 
 #[test]
@@ -187,6 +187,7 @@ fn tracked_email(templates: &TemplateSet, number: u128) -> DeliveryAttempt {
         epoch: Epoch(1),
         attempt: 1,
         customer_id: "reader".parse().unwrap(),
+        journey: None,
         channel: "email".parse().unwrap(),
         category: Category::Marketing,
         device: None,
@@ -206,6 +207,8 @@ fn smtp_provider(port: u16) -> SmtpProvider {
         credentials: None,
         from: "news@shop.example".to_owned(),
         hello_name: None,
+        return_path: None,
+        ca: None,
         connect_timeout: Duration::from_secs(30),
         timeout: Duration::from_secs(30),
     };

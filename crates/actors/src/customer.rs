@@ -274,6 +274,7 @@ impl ActiveCustomer {
                 rows.writes.extend(render_input_writes(context, customer.id(), &decision, environment));
                 if context.writes_address_index.get() {
                     rows.writes.extend(records::address_writes(customer.id(), &decision.addresses));
+                    rows.writes.extend(records::set_writes(customer.id(), &decision.sets));
                 }
                 if let Some(items) = baseline.and_then(|baseline| customer.feed_items(&baseline, &decision)) {
                     rows.feed = vec![CustomerFeedEntry {

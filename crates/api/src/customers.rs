@@ -11,8 +11,11 @@ mod export;
 mod histories;
 pub(crate) mod merging;
 mod overview;
+mod permissions;
 mod search;
 mod segments;
+mod shortened_retention;
+pub(crate) mod subscribers;
 mod timeline;
 
 use std::sync::Arc;
@@ -41,6 +44,7 @@ use tonic::{Request, Response, Status};
 use crate::audit::{audit_export, audit_support};
 use crate::events::LocalEvents;
 
+#[derive(Clone)]
 pub(crate) struct CustomerService {
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) system: Arc<SystemGroup>,

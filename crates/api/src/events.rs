@@ -14,9 +14,8 @@ use std::time::Duration;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
-use baton_journey::journey::JOURNEY_STARTED;
 use baton_model::conversation::{ACTION_MARK, AgentAction};
-use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED};
+use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
 use baton_model::ids::ShardId;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
@@ -45,13 +44,6 @@ struct ShardEvents {
     events: Vec<IngestEvent>,
     /// These events wait for the embeddings endpoint, separately from the shard's other events.
     is_embedded: bool,
-}
-
-/// An event with warnings, identified by its index in [`ShardEvents`].
-struct WarnedEvent {
-    index: usize,
-    customer: CustomerId,
-    warnings: Vec<EventWarning>,
 }
 
 /// Ingests events into the shards that this node leads.
@@ -90,7 +82,7 @@ impl EventIngester for LocalEvents {
         let embedded = self.customers_to_embed(&events);
         let mut parts: BTreeMap<(ShardId, bool), ShardEvents> = BTreeMap::new();
         for (position, mut event) in events.into_iter().enumerate() {
-            if event.event.name.as_str() == MESSAGE_RECEIVED {
+            if [MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED].contains(&event.event.name.as_str()) {
                 self.hide_links(&mut event.event);
             }
             // Only `ConversationService` may act for an agent.
@@ -157,7 +149,7 @@ impl LocalEvents {
         if !self.definitions.newest().current().classifiers.is_empty() {
             Box::pin(self.add_labels(&mut events, is_embedded)).await;
         }
-        let with_warnings = self.collect_warnings(&events);
+        let mistakes = self.likely_mistakes(&events);
         let watched = self.list.relevant_events(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut outcomes = served.handle.ingest(events, parked).await;
@@ -165,12 +157,13 @@ impl LocalEvents {
             names.into_iter().zip(&outcomes).filter(|(_, outcome)| matches!(outcome, EventOutcome::Accepted(_)));
         self.names.count(shard, accepted.map(|(names, _)| names), self.customers.clock.now());
         self.list.follow_up(&served.replica, watched, &mut outcomes).await;
-        for WarnedEvent { index, customer, warnings } in with_warnings {
-            if let Some(EventOutcome::Accepted(taken)) = outcomes.get_mut(index) {
-                taken.warnings.extend(warnings);
-                for warning in &taken.warnings {
-                    self.warnings.record(warning, Some(&customer));
-                }
+        for ((customer, warnings), outcome) in mistakes.into_iter().zip(&mut outcomes) {
+            if let EventOutcome::Accepted(acceptance) = outcome {
+                acceptance.warnings.extend(warnings);
+            }
+            // An opt-out that stays is nothing for an operator to fix.
+            for warning in outcome.warnings().iter().filter(|warning| warning.reason != EventWarning::OPT_OUT_KEPT) {
+                self.warnings.record(warning, Some(&customer));
             }
         }
         indexes.into_iter().zip(outcomes).chain(refused).collect()
@@ -188,18 +181,10 @@ impl LocalEvents {
         reply.properties = properties.into();
     }
 
-    /// The events that have warnings, or can get one from their decision.
-    fn collect_warnings(&self, events: &[IngestEvent]) -> Vec<WarnedEvent> {
+    /// Returns each event's customer, and the warnings that do not depend on its decision.
+    fn likely_mistakes(&self, events: &[IngestEvent]) -> Vec<(CustomerId, Vec<EventWarning>)> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
-        let warned = events.iter().enumerate().filter_map(|(index, IngestEvent { customer, event })| {
-            let warnings = baton_customer::warnings(event, taxonomy);
-            (!warnings.is_empty() || event.name.as_str() == JOURNEY_STARTED).then(|| WarnedEvent {
-                index,
-                customer: customer.clone(),
-                warnings,
-            })
-        });
-        warned.collect()
+        events.iter().map(|one| (one.customer.clone(), baton_customer::warnings(&one.event, taxonomy))).collect()
     }
 }

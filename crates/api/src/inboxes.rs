@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_customer::CustomerCommand;
+use baton_model::access::{AccessRequirement, Role};
 use baton_model::event::{Event, EventKind};
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage, InboxPosition};
 use baton_model::redaction::SignedLinks;
@@ -15,14 +17,15 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
-use baton_ports::errors::QueryError;
+use baton_ports::errors::{InboxKeyError, QueryError};
 use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy};
+use baton_ports::inbox::InboxError;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_customer_id};
 use baton_rpc::server::admitted_call::AdmittedCall;
 use baton_rpc::status::{RpcError, grpc_response};
-use baton_storage::records::erasures;
+use baton_storage::records::{erasures, rebuilds};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
 use baton_wire::pb::v1::inbox_service_server::InboxService as _;
@@ -79,7 +82,9 @@ impl pb::inbox_service_server::InboxService for InboxService {
     async fn create_key(&self, request: Request<pb::CreateInboxKeyRequest>) -> Result<Response<pb::InboxKey>, Status> {
         grpc_response(async {
             let pass = request.extensions().get::<Arc<AdmittedCall>>().cloned();
-            let pb::CreateInboxKeyRequest { workspace, customer_id, lifetime_seconds } = request.into_inner();
+            let may_ingest = AdmittedCall::allows(&request, AccessRequirement::OneOf(&[Role::Ingest]));
+            let pb::CreateInboxKeyRequest { workspace, customer_id, lifetime_seconds, preferences } =
+                request.into_inner();
             check_workspace(workspace)?;
             let lifetime =
                 if lifetime_seconds == 0 { LIFETIME_DEFAULT } else { Duration::from_secs(lifetime_seconds.into()) };
@@ -88,8 +93,14 @@ impl pb::inbox_service_server::InboxService for InboxService {
                     invalid_field("lifetime_seconds", format!("must be at most {}", LIFETIME_MAX.as_secs())).into()
                 );
             }
+            if preferences {
+                self.customers.system.check_format(DataFormat::APP_PREFERENCES)?;
+                if !may_ingest {
+                    return Err(invalid_field("preferences", "needs an API key that also has the role `ingest`").into());
+                }
+            }
             let issuer = pass.as_deref().and_then(AdmittedCall::secret);
-            let (inbox_key, end) = self.keys.issue(&parse_customer_id(&customer_id)?, lifetime, issuer)?;
+            let (inbox_key, end) = self.keys.issue(&parse_customer_id(&customer_id)?, lifetime, issuer, preferences)?;
             Ok(pb::InboxKey { inbox_key, expire_time: Some(instant::to_pb(end)) })
         })
         .await
@@ -104,7 +115,7 @@ impl pb::inbox_service_server::InboxService for InboxService {
     }
 
     async fn update(&self, request: Request<pb::UpdateInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
-        let InboxGrant { customer, has_links, issued_at } =
+        let InboxGrant { customer, has_links, issued_at, .. } =
             self.keys.verify(&request.get_ref().inbox_key).map_err(RpcError::InboxKey)?;
         let here = |request, customer| async move {
             if self.is_erased_since(&customer, issued_at).await? {
@@ -136,6 +147,28 @@ impl pb::inbox_service_server::InboxService for InboxService {
 }
 
 impl InboxService {
+    /// Returns the customer whose preferences an inbox key opens.
+    pub(crate) async fn preferences_owner(&self, key: &str) -> Result<CustomerId, InboxError> {
+        let grant = self.keys.verify(key).map_err(|error| match error {
+            InboxKeyError::StaleKeyList => InboxError::Unavailable,
+            error => InboxError::Key(error.to_string()),
+        })?;
+        if !grant.has_preferences {
+            return Err(InboxError::Key(
+                "this key opens only the inbox: create one with `preferences: true`".to_owned(),
+            ));
+        }
+        let customer = grant.customer.clone();
+        let list = &self.events.list;
+        list.catch_up().await.map_err(|_| InboxError::Unavailable)?;
+        let erasure = list.read(move |records, hasher| rebuilds::tombstone_copy(records, hasher.erasure_id(&customer)));
+        let erasure = erasure.await.map_err(|_| InboxError::Unavailable)?;
+        if erasure.is_some_and(|tombstone| Some(tombstone.erased_at) > grant.issued_at) {
+            return Err(InboxError::Key("this key is no longer valid: create a new one".to_owned()));
+        }
+        Ok(grant.customer)
+    }
+
     /// Applies the customer's actions, and returns the resulting inbox, newest first. An unknown customer has an empty
     /// inbox.
     async fn apply_and_list(
@@ -209,7 +242,7 @@ impl InboxService {
             .await
             .pop()
         {
-            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate) => Ok(()),
+            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate(_)) => Ok(()),
             _ => Err(QueryError::Unknown),
         }
     }

@@ -19,6 +19,7 @@ use baton_rpc::deadline::CallDeadline;
 use baton_rpc::events::event_result;
 use baton_rpc::events::router::EventRouter;
 use baton_rpc::observer::RpcObserver;
+use baton_storage::records::HolderFilter;
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_server::CustomerService as _;
@@ -26,14 +27,15 @@ use baton_wire::{fields, instant, profile};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use tonic::{Code, Request};
+use tonic::{Code, Request, Status};
 
 use crate::cluster::ClusterService;
 use crate::customers::CustomerService;
-use crate::customers::addresses::AddressHolders;
+use crate::customers::addresses::{AddressHolders, INTERNAL_CALL_MAX};
 use crate::inboxes::InboxService;
 use crate::messages::MessageService;
 
+pub use crate::customers::subscribers::AddressOwner;
 pub use messages::SentMessage;
 
 /// Calls the API in process, and forwards to the leader of the customer's shard where needed.
@@ -128,6 +130,19 @@ impl InternalClient {
             Ok(addresses.iter().map(|address| found.get(address).cloned().unwrap_or_default()).collect())
         };
         find.boxed()
+    }
+
+    /// Says which of its holders an address is.
+    pub async fn resolve(&self, holders: &AddressHolders) -> Result<Option<AddressOwner>, InternalCallError> {
+        Ok(self.customers.resolve(holders).await.map_err(Status::from)?)
+    }
+
+    /// Says who an address is, leaving out those who may have typed another person's.
+    pub async fn owner(&self, address: &LookupAddress) -> Result<Option<AddressOwner>, InternalCallError> {
+        let filter = HolderFilter { include_former: false, skip_unverified: true };
+        let holders =
+            self.customers.holders(std::slice::from_ref(address), filter, CallDeadline::after(INTERNAL_CALL_MAX));
+        self.resolve(&holders.boxed().await.map_err(Status::from)?.pop().unwrap_or_default()).await
     }
 
     /// Whether an event that has only an anonymous id belongs to a visitor.

@@ -38,6 +38,7 @@ use tonic::{Request, Response, Status};
 use crate::not_found::no_journey;
 
 pub(crate) struct JourneyService {
+    pub(crate) customer_service: crate::customers::CustomerService,
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) system: Arc<SystemGroup>,
     pub(crate) definitions: Arc<DefinitionStore>,

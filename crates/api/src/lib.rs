@@ -20,6 +20,7 @@ mod definitions;
 mod drafts;
 mod email_extras;
 pub mod events;
+mod fan_outs;
 mod feed;
 mod images;
 mod inboxes;

@@ -25,6 +25,7 @@ use baton_control::system::audit::AuditedCall;
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
+use baton_model::access::{AccessRequirement, Role};
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -37,6 +38,7 @@ use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::server::admitted_call::AdmittedCall;
 use baton_rpc::status::grpc_response;
 use baton_storage::records::attempts;
 use baton_wire::pb::v1 as pb;
@@ -70,6 +72,20 @@ impl pb::message_service_server::MessageService for MessageService {
     ) -> Result<Response<pb::SendMessageResponse>, Status> {
         let here = |request, customer| self.send_here(request, customer);
         self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::send)).await
+    }
+
+    async fn get(&self, request: Request<pb::GetMessageRequest>) -> Result<Response<pb::Message>, Status> {
+        let may_read = AdmittedCall::allows(&request, AccessRequirement::OneOf(&[Role::Read]));
+        let here = |request: pb::GetMessageRequest, customer| async move {
+            Ok(self.get_here(&customer, parse_send_id(&request.message_id)?).await?)
+        };
+        let mut response = self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::get)).await?;
+        if !may_read {
+            // A provider's response can name the recipient.
+            response.get_mut().detail.clear();
+            response.get_mut().attempts.iter_mut().for_each(|attempt| attempt.answer.clear());
+        }
+        Ok(response)
     }
 
     async fn list(

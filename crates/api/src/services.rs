@@ -59,6 +59,8 @@ use crate::definitions::DefinitionService;
 use crate::events::LocalEvents;
 use crate::events::names::NameCounter;
 use crate::events::warnings::EventWarnings;
+use crate::fan_outs::runner::FanOutRunner;
+use crate::fan_outs::store::FanOutStore;
 use crate::inboxes::InboxService;
 use crate::inboxes::keys::InboxKeys;
 use crate::insights::InsightService;
@@ -140,6 +142,7 @@ impl NodeApi {
         let port = PortKind::Public;
         let merger = Merger {
             service: self.customers(port),
+            addresses: LookupBatcher::default(),
             warnings: Arc::clone(&self.warnings),
             metrics: Arc::clone(&self.metrics),
         };
@@ -153,10 +156,12 @@ impl NodeApi {
             Job::continuous("key-usage", &self.keys(), KeyStore::record_uses).on_controller(&self.system),
             Arc::new(self.cluster(port)).check_job(),
             Arc::new(self.customers(port)).retention_job(),
+            Arc::new(self.customers(port)).shortened_retention_job(),
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             self.reviewer().job(Box::new(self.proposals(port))),
             self.syncs().job(runner),
+            FanOutRunner::job(self.fan_outs(), self.internal_client()),
             Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
             Job::continuous("embeddings", &self.embeddings, EmbeddingsEndpoint::keep_checking),
         ];
@@ -290,6 +295,10 @@ impl NodeApi {
         }
     }
 
+    fn fan_outs(&self) -> FanOutStore {
+        FanOutStore { system: Arc::clone(&self.system), clock: Arc::clone(&self.clock) }
+    }
+
     fn inboxes(&self, port: PortKind) -> InboxService {
         InboxService {
             customers: Arc::clone(&self.customers),
@@ -307,6 +316,7 @@ impl NodeApi {
 
     fn journeys(&self, port: PortKind) -> JourneyService {
         JourneyService {
+            customer_service: self.customers(port),
             items: Arc::clone(&self.items),
             links: self.links.clone(),
             list: Arc::clone(&self.list),

@@ -249,7 +249,7 @@ fn sha256_hex(text: &str) -> String {
 fn decision_settings(settings: &admin::Settings) -> Map<String, Value> {
     let Value::Object(mut all) = json::from_pb(settings) else { return Map::new() };
     let of_erasures = ["erase_deadline_ms", "visitor_retention_ms", "silent_retention_ms"];
-    for name in ["shard_count", "test_clock", "merge_blocked_ids"].into_iter().chain(of_erasures) {
+    for name in ["shard_count", "test_clock", "merge_subscribers", "merge_blocked_ids"].into_iter().chain(of_erasures) {
         all.remove(name);
     }
     // Earlier releases do not have this setting.

@@ -11,7 +11,7 @@ type Group = (&'static str, &'static [&'static str]);
 const GROUPS: &[Group] = &[
     ("Run Baton", &["dev", "demo", "serve", "config"]),
     ("Documents", &["init", "validate", "test", "diff", "apply", "list", "get", "delete", "schema"]),
-    ("Events and customers", &["event", "source", "customer", "segment", "sync", "feed", "erasure"]),
+    ("Events and customers", &["event", "fan-out", "source", "customer", "segment", "sync", "feed", "erasure"]),
     (
         "Journeys and messages",
         &[

@@ -227,7 +227,7 @@ impl LoadClients {
         for (position, result) in positions.into_iter().zip(results) {
             match result.result.context("the response has no result for an event")? {
                 Answer::Accepted(_) => tally.accepted += 1,
-                Answer::Duplicate(pb::Duplicate {}) => tally.duplicates += 1,
+                Answer::Duplicate(_) => tally.duplicates += 1,
                 Answer::Rejected(rejected) => bail!("{}: {}", rejected.reason, rejected.message),
                 Answer::Retry(retry) => {
                     let delay = retry.after.and_then(|delay| Duration::try_from(delay).ok());

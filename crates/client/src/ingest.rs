@@ -26,7 +26,14 @@ impl Client {
     ///
     /// Dropping the future stops sending. Events that were in flight may still have been accepted.
     pub fn ingest(&self, events: Vec<pb::Event>) -> BoxFuture<'_, Vec<Answer>> {
+        Box::pin(async move { self.ingest_with_warnings(events).await.into_iter().map(|(answer, _)| answer).collect() })
+    }
+
+    /// Like [`Self::ingest`], and returns each event's warnings with its answer. That includes the warning about a
+    /// duplicate whose id was first used for another event.
+    pub fn ingest_with_warnings(&self, events: Vec<pb::Event>) -> BoxFuture<'_, Vec<(Answer, Vec<pb::EventWarning>)>> {
         Box::pin(async move {
+            let mut warnings = vec![Vec::new(); events.len()];
             let bounds = IngestLimits {
                 give_up_at: self.now() + self.config().give_up_after,
                 call_wait_max: self.config().call_wait_max,
@@ -43,12 +50,15 @@ impl Client {
                     planner.plan(now, |customer| routes.node_for_customer(customer, now))
                 };
                 if planner.is_done() {
-                    return planner.into_answers();
+                    return planner.into_answers().into_iter().zip(warnings).collect();
                 }
                 calls.extend(planned.into_iter().map(|call| self.send(call, &events)));
                 let pause = planner.next_plan(now).saturating_sub(now);
                 tokio::select! {
                     Some((call, outcome)) = calls.next() => {
+                        for (event, result) in call.events.iter().zip(outcome.iter().flat_map(|it| &it.results)) {
+                            warnings[*event] = warnings_of(result);
+                        }
                         let end = self.handle_response(&call, outcome, &events);
                         planner.complete_call(call.id, end, self.now(), random_jitter());
                     }
@@ -99,5 +109,13 @@ impl Client {
                 IngestCallOutcome::Failed { reason: status.message().to_owned(), after: failure.after() }
             }
         }
+    }
+}
+
+fn warnings_of(result: &pb::EventResult) -> Vec<pb::EventWarning> {
+    match &result.result {
+        Some(pb::event_result::Result::Accepted(accepted)) => accepted.warnings.clone(),
+        Some(pb::event_result::Result::Duplicate(duplicate)) => duplicate.warnings.clone(),
+        _ => Vec::new(),
     }
 }

@@ -14,6 +14,7 @@ use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use baton_wire::pb::v1::draft_service_client::DraftServiceClient;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
+use baton_wire::pb::v1::fan_out_service_client::FanOutServiceClient;
 use baton_wire::pb::v1::feed_service_client::FeedServiceClient;
 use baton_wire::pb::v1::image_service_client::ImageServiceClient;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
@@ -87,6 +88,11 @@ impl Node {
     /// The client of `ContactService`.
     pub fn contacts(&self) -> ContactServiceClient<Channel> {
         ContactServiceClient::new(self.channel.clone())
+    }
+
+    /// The client of `FanOutService`.
+    pub fn fan_outs(&self) -> FanOutServiceClient<Channel> {
+        FanOutServiceClient::new(self.channel.clone())
     }
 
     /// The client of `ImageService`.

@@ -102,7 +102,33 @@ pub enum ProviderKind {
         from: String,
         /// The name to send in EHLO. Defaults to the machine's host name.
         hello_name: Option<String>,
+        /// A PEM file with further CAs to trust, for the relay and the mailbox.
+        ca: Option<PathBuf>,
+        /// How bounces, complaints and replies come back.
+        #[serde(flatten)]
+        inbound: Box<SmtpInboundConfig>,
     },
+}
+
+/// The ways in which the answers to an SMTP provider's emails reach Baton.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct SmtpInboundConfig {
+    /// The address for bounces. By default, they go to the sender.
+    pub return_path: Option<String>,
+    /// The password with which a mail server posts emails to the provider's webhook.
+    #[serde(serialize_with = "masked_if_set")]
+    pub webhook_password: Option<Secret>,
+    /// The IMAP server of a mailbox to read.
+    pub imap_host: Option<String>,
+    /// Its port, by default 993.
+    pub imap_port: Option<u16>,
+    /// The mailbox's user, by default the relay's.
+    pub imap_user: Option<String>,
+    /// The password of that user, by default the relay's.
+    #[serde(serialize_with = "masked_if_set")]
+    pub imap_password: Option<Secret>,
+    /// The folder, by default `INBOX`.
+    pub imap_folder: Option<String>,
 }
 
 /// An account at a provider with a recipe.

@@ -36,7 +36,9 @@ mod warnings;
 pub use access::{KeyConfig, LimitsConfig, TlsConfig};
 pub use address::listen_address;
 pub use archive::ArchiveConfig;
-pub use delivery::{ChannelConfig, DeliveryConfig, ProviderKind, ProviderSection, RecipeConfig, SmtpSecurity};
+pub use delivery::{
+    ChannelConfig, DeliveryConfig, ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpSecurity,
+};
 pub use embeddings::EmbeddingsConfig;
 pub use error::NodeConfigError;
 pub use listeners::NodeConfig;
@@ -52,7 +54,7 @@ use std::time::Duration;
 
 use baton_actors::ActorsConfig;
 use baton_model::format::DataFormat;
-use baton_model::identity::MergeMode;
+use baton_model::identity::{MergeMode, SubscriberMerging};
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
@@ -123,6 +125,8 @@ pub struct ClusterConfig {
     pub records_days: u32,
     /// Whether `identify` and `alias` events merge visitors into known customers.
     pub merge: MergeMode,
+    /// Whether a provisional customer is merged into the customer who claims their address.
+    pub merge_subscribers: SubscriberMerging,
     /// The newest data format that this node agrees to. A lower value keeps the cluster's format unchanged after an
     /// upgrade, so that nodes can be rolled back to the previous release.
     pub format_max: u32,
@@ -147,6 +151,7 @@ impl Default for ClusterConfig {
             history_days: 400,
             records_days: 90,
             merge: MergeMode::Off,
+            merge_subscribers: SubscriberMerging::Off,
             format_max: DataFormat::NEWEST.0,
         }
     }

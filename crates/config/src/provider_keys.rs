@@ -13,7 +13,7 @@ use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::delivery::{ProviderKind, ProviderSection, RecipeConfig, SmtpSecurity};
+use super::delivery::{ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpSecurity};
 
 /// The default timeout of a delivery attempt.
 const TIMEOUT_SECONDS: u64 = 10;
@@ -52,6 +52,14 @@ struct ProviderKeys {
     password: Option<Secret>,
     from: Option<String>,
     hello_name: Option<String>,
+    ca: Option<PathBuf>,
+    return_path: Option<String>,
+    webhook_password: Option<Secret>,
+    imap_host: Option<String>,
+    imap_port: Option<u16>,
+    imap_user: Option<String>,
+    imap_password: Option<Secret>,
+    imap_folder: Option<String>,
     recipe: Option<String>,
     endpoint: Option<String>,
     platforms: Option<Vec<String>>,
@@ -90,6 +98,16 @@ impl ProviderKeys {
                 password: self.password,
                 from: self.from.ok_or("from")?,
                 hello_name: self.hello_name,
+                ca: self.ca,
+                inbound: Box::new(SmtpInboundConfig {
+                    return_path: self.return_path,
+                    webhook_password: self.webhook_password,
+                    imap_host: self.imap_host,
+                    imap_port: self.imap_port,
+                    imap_user: self.imap_user,
+                    imap_password: self.imap_password,
+                    imap_folder: self.imap_folder,
+                }),
             },
         };
         Ok(ProviderSection { in_flight_max, per_second, timeout_seconds, kind })
@@ -106,8 +124,20 @@ impl ProviderKeys {
             ("user", self.user),
             ("from", self.from),
             ("hello_name", self.hello_name),
+            ("ca", self.ca.map(|path| path.display().to_string())),
+            ("return_path", self.return_path),
+            ("imap_host", self.imap_host),
+            ("imap_port", self.imap_port.map(|port| port.to_string())),
+            ("imap_user", self.imap_user),
+            ("imap_folder", self.imap_folder),
         ];
-        let secrets = [("secret", self.secret), ("authorization", self.authorization), ("password", self.password)];
+        let secrets = [
+            ("secret", self.secret),
+            ("authorization", self.authorization),
+            ("password", self.password),
+            ("webhook_password", self.webhook_password),
+            ("imap_password", self.imap_password),
+        ];
         let known = texts.map(|(key, text)| (key, text.map(Secret::new))).into_iter().chain(secrets);
         let text = |value: Value| Secret::new(value.as_str().map_or_else(|| value.to_string(), str::to_owned));
         let others = self.others.into_iter().map(|(key, value)| (key, text(value)));

@@ -16,8 +16,10 @@ use super::raw_value::{RawData, RawValue, ValueOrigin};
 const SECRETS: &[&str] = &[
     "cluster.join_token",
     "delivery.providers.*.authorization",
+    "delivery.providers.*.imap_password",
     "delivery.providers.*.password",
     "delivery.providers.*.secret",
+    "delivery.providers.*.webhook_password",
     "embeddings.api_key",
     "keys.*.previous",
     "keys.*.secret",

@@ -15,6 +15,15 @@ pub(super) fn collect(config: &Config, raw: &RawValue) -> Vec<NodeConfigError> {
             warnings.extend(unknown_keys(&key, provider, table));
         }
         warnings.extend(without_effect(&key, provider));
+        if let ProviderKind::Smtp { inbound, .. } = &provider.kind {
+            if inbound.webhook_password.is_some() && config.public.listen.is_none() {
+                let message = "has no effect without `public.listen`, which serves the webhook";
+                warnings.push(NodeConfigError::new(format!("{key}.webhook_password"), message));
+            }
+            if inbound.imap_host.is_none() && (inbound.imap_user.is_some() || inbound.imap_password.is_some()) {
+                warnings.push(NodeConfigError::new(format!("{key}.imap_host"), "is missing, so no mailbox is read"));
+            }
+        }
     }
     let others = config.node.dial.iter().map(|(name, address)| (format!("node.dial.{name}"), address));
     let advertised = ("node.advertise_peer".to_owned(), &config.node.advertise_peer);

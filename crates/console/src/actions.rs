@@ -220,7 +220,10 @@ pub(crate) async fn perform(
         FormAction::Erase => {
             let suppress = !form.get("suppress").is_empty();
             let request = pb::EraseCustomerRequest { workspace, customer_id, by, reason, suppress, dry_run: false };
-            api.customers().erase(request).await?;
+            let remaining = api.customers().erase(request).await?.into_inner().remaining_customers;
+            if !remaining.is_empty() {
+                return Ok(PageResponse::Page(contact::remaining_after_erasure(&remaining)));
+            }
             back = PageUrl::new("customers");
         }
         FormAction::EndJourney => {

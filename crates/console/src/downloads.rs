@@ -87,7 +87,13 @@ pub(crate) async fn members(visitor: &ConsoleVisitor, address: &PageUrl) -> Resu
     }
     let trait_names =
         address.get("traits").split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
-    let first = pb::ListMembersRequest { segment, trait_names, page_size: 1_000, ..Default::default() };
+    let first = pb::ListMembersRequest {
+        segment,
+        trait_names,
+        include_permissions: true,
+        page_size: 1_000,
+        ..Default::default()
+    };
     let pages = stream::try_unfold((customers, Some(first)), |(mut customers, request)| async move {
         let Some(request) = request else { return Ok::<_, Status>(None) };
         let pb::ListMembersResponse { members, next_page_token: page_token } =

@@ -33,7 +33,9 @@ pub fn document_error(error: &pb::DocumentError) -> String {
 
 /// Formats a template that is stored at the provider, like `order_shipped in en_US, {{1}} Ada, {{2}} A-7`.
 pub(crate) fn format_provider_template(held: &pb::HeldTemplate) -> String {
-    let pb::HeldTemplate { name, language, parameters } = held;
+    let pb::HeldTemplate { name, language, parameters, image, links } = held;
     let placeholders = (1..).zip(parameters).map(|(number, text)| format!(", {{{{{number}}}}} {text}"));
-    std::iter::once(format!("{name} in {language}")).chain(placeholders).collect()
+    let image = (!image.is_empty()).then(|| format!(", image {image}"));
+    let links = links.iter().map(|(button, suffix)| format!(", button {button} {suffix}"));
+    std::iter::once(format!("{name} in {language}")).chain(placeholders).chain(image).chain(links).collect()
 }

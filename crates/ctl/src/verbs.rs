@@ -19,6 +19,7 @@ mod duration;
 mod erasure;
 mod event;
 mod export;
+mod fan_out;
 mod feed;
 mod get;
 mod image;
@@ -86,6 +87,9 @@ pub enum Verb {
     /// Show statistics for journeys, and simulate, import or end them
     #[command(subcommand)]
     Journey(journey::JourneyVerb),
+    /// Send one event to all members of a list or a group
+    #[command(subcommand)]
+    FanOut(fan_out::FanOutVerb),
     /// List, pause, resume and cancel broadcasts
     #[command(subcommand)]
     Broadcast(broadcast::BroadcastVerb),
@@ -198,6 +202,7 @@ impl Verb {
                 Self::Message(verb) => verb.run(&connect().await?).await,
                 Self::Suppression(verb) => verb.run(&connect().await?).await,
                 Self::Journey(verb) => verb.run(&connect().await?).await,
+                Self::FanOut(verb) => verb.run(&connect().await?).await,
                 Self::Broadcast(verb) => verb.run(&connect().await?).await,
                 Self::Insights(verb) => verb.run(&connect().await?).await,
                 Self::Measure(verb) => verb.run(&connect().await?).await,

@@ -64,7 +64,9 @@ pub(crate) fn run(
             Some(action) => agent_action::run(turn, action, *event),
             None => ingest::run(turn, *event),
         },
-        CustomerCommand::Wake if fire_timers::fire_due(turn) => Ok(CommandResponse::Done),
+        CustomerCommand::Wake if fire_timers::fire_due(turn) || crate::phases::retention::sweep_early(turn) => {
+            Ok(CommandResponse::Done)
+        }
         // A `Wake` can find no timer due because the adoption above removed it. That adoption must still be recorded.
         CustomerCommand::Wake | CustomerCommand::Adopt => adopt::run(turn),
         CustomerCommand::Permit { send, epoch } => permit::run(turn, send, epoch),
@@ -113,7 +115,7 @@ pub(crate) fn run(
 /// decision.
 fn abort_while_parked(turn: &Turn<'_>, command: &CustomerCommand) -> AbortReason {
     match command {
-        CustomerCommand::Ingest(event) if ingest::is_duplicate(turn, event) => AbortReason::Duplicate,
+        CustomerCommand::Ingest(event) => ingest::check_new(turn, event).err().unwrap_or(AbortReason::Parked),
         _ => AbortReason::Parked,
     }
 }

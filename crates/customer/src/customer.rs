@@ -34,14 +34,14 @@ use self::erasure::ErasureState;
 use crate::event_log::EventLog;
 use crate::phases::finish::{FinishOutput, finish};
 use crate::phases::pass::changed_facts::ChangedFacts;
-use crate::phases::wake_sources;
+use crate::phases::{retention, wake_sources};
 use crate::state::CustomerState;
 use crate::step_messages::StepMessages;
 use crate::turn::{AbortReason, Turn, TurnOutput};
 use crate::{
     AddressChange, CommandResponse, CustomerCommand, CustomerSections, Decision, DecisionEnvironment, DecisionSettings,
     DedupEntry, EventEntry, HistoryInput, IngestVerdict, MergeHandover, MissingEventError, ParkedState, SectionSet,
-    StateRows, StoredCustomer, WakeViolation, catch_up, commands, merge,
+    SetChange, StateRows, StoredCustomer, WakeViolation, catch_up, commands, merge,
 };
 
 /// The memory of a nearly empty customer and their actor. `cargo bench -p benches --bench memory` measures this and the
@@ -190,6 +190,11 @@ impl Customer {
         wake_sources::violations(&self.begin_turn(environment))
     }
 
+    /// Whether a shortened retention needs a [`CustomerCommand::Wake`] to apply to this customer in time.
+    pub fn needs_early_sweep(&mut self, environment: &DecisionEnvironment<'_>) -> bool {
+        retention::is_sweep_too_late(&self.begin_turn(environment))
+    }
+
     /// Decides one command, atomically. It cannot fail: a refusal is part of the decision. A decision that changes no
     /// section has changed nothing.
     pub fn apply(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>) -> Decision {
@@ -232,6 +237,7 @@ impl Customer {
         let decided = if turn.log.take_missed() { Err(AbortReason::EventsNeeded) } else { decided };
         match decided {
             Ok((response, finished)) => {
+                let link = merge::subscribers::request(&turn);
                 let Turn { state, output, budget, at, .. } = turn;
                 let work = budget.spent();
                 let format = environment.settings.format;
@@ -241,7 +247,9 @@ impl Customer {
                     let sections = self.log.save_rules(&self.state.head, &self.state.head, false, format);
                     return Decision { sections, ..empty_decision(at, response, work) };
                 }
-                self.commit(state, output, DecisionParts { response, finished, at, work, format })
+                let mut decision = self.commit(state, output, DecisionParts { response, finished, at, work, format });
+                decision.requests.extend(link);
+                decision
             }
             Err(abort) => {
                 let at = turn.at;
@@ -338,10 +346,13 @@ impl Customer {
         let sections = state.changed_since(&self.state).with(rules);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
         let queue = state.enrolments.queue_change_since(&self.state.enrolments);
-        let addresses = if sections.contains(SectionSet::PROFILE) {
-            AddressChange::between(&self.state.profile, &state.profile)
+        let (addresses, sets) = if sections.contains(SectionSet::PROFILE) {
+            (
+                AddressChange::between(&self.state.profile, &state.profile),
+                SetChange::between(&self.state.profile, &state.profile),
+            )
         } else {
-            Vec::new()
+            Default::default()
         };
         let requests = merge::claim::requests(&self.id, &self.state.identity, &state.identity);
         self.state = state;
@@ -365,6 +376,7 @@ impl Customer {
             approvals,
             queue,
             addresses,
+            sets,
             timers,
             outbox: output.outbox,
             with_attachments: output.with_attachments,
@@ -404,6 +416,7 @@ fn empty_decision(at: Timestamp, response: CommandResponse, work: u64) -> Decisi
         approvals: Vec::new(),
         queue: None,
         addresses: Vec::new(),
+        sets: Vec::new(),
         timers: Vec::new(),
         outbox: Vec::new(),
         with_attachments: Vec::new(),
@@ -419,7 +432,7 @@ fn empty_decision(at: Timestamp, response: CommandResponse, work: u64) -> Decisi
 fn abort_response(abort: AbortReason) -> CommandResponse {
     match abort {
         AbortReason::Rejected(rejection) => CommandResponse::Ingest(IngestVerdict::Rejected(rejection)),
-        AbortReason::Duplicate => CommandResponse::Ingest(IngestVerdict::Duplicate),
+        AbortReason::Duplicate(warning) => CommandResponse::Ingest(IngestVerdict::Duplicate(warning)),
         AbortReason::Refused(why) => CommandResponse::Refused(why),
         AbortReason::Unknown => CommandResponse::Unknown,
         AbortReason::NoChange => CommandResponse::Done,

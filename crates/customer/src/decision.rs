@@ -8,6 +8,7 @@ use std::ops::Range;
 use baton_governance::OutboxChange;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::conversation::ConversationQueueEntry;
+use baton_model::customer_set::CustomerSet;
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::ids::{EnrolmentId, SendId};
@@ -48,6 +49,8 @@ pub struct Decision {
     pub queue: Option<Box<ConversationRowChange>>,
     /// Index rows of addresses to add and remove.
     pub addresses: Vec<AddressChange>,
+    /// The lists and groups that the customer has joined or left.
+    pub sets: Vec<SetChange>,
     /// Timer rows to add and remove; a fired timer is removed. Removals come first.
     pub timers: Vec<TimerChange>,
     /// Outbox rows to add and remove.
@@ -126,6 +129,24 @@ impl AddressChange {
         former
             .chain(current.iter().map(|address| Self { address: address.clone(), is_current: true, is_former: false }))
             .collect()
+    }
+}
+
+/// The customer joins or leaves a list or a group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SetChange {
+    /// The list or group.
+    pub set: CustomerSet,
+    /// Whether the customer belongs to it after the decision.
+    pub is_member: bool,
+}
+
+impl SetChange {
+    /// Returns the index changes between two profiles.
+    pub fn between(before: &Profile, after: &Profile) -> Vec<Self> {
+        let old = CustomerSet::all_of(before);
+        let new = CustomerSet::all_of(after);
+        old.symmetric_difference(&new).map(|set| Self { set: set.clone(), is_member: new.contains(set) }).collect()
     }
 }
 

@@ -207,20 +207,24 @@ impl EventLog {
         }
     }
 
-    /// Whether an event that occurred after `instant` satisfies `predicate`. Reads only the events received after
-    /// `instant`.
+    /// Iterates over the events that occurred after `instant`, last received first. Reads only the events received
+    /// after `instant`, and asks for those on disk only if the caller gets that far.
+    pub fn later_than(&self, instant: Timestamp) -> impl Iterator<Item = &Arc<StoredEvent>> {
+        let in_memory = self.in_memory.iter().rev().take_while(move |(summary, _)| summary.received_at() > instant);
+        let visible = in_memory.filter(|(summary, _)| summary.is_visible_to_rules).map(|(_, event)| event.read(|_| {}));
+        let on_disk = std::iter::from_fn(move || {
+            let are_all_later = self.in_memory.iter().next().is_none_or(|(oldest, _)| oldest.received_at() > instant);
+            if are_all_later && self.on_disk.newest_received_at().is_some_and(|received_at| received_at > instant) {
+                self.miss();
+            }
+            None
+        });
+        visible.filter(move |event| event.occurred_at > instant).chain(on_disk)
+    }
+
+    /// Whether an event that occurred after `instant` satisfies `predicate`.
     pub fn any_later(&self, instant: Timestamp, predicate: impl Fn(&StoredEvent) -> bool) -> bool {
-        let came_later = |summary: &EventSummary| summary.received_at() > instant;
-        let mut later = self.in_memory.iter().rev().take_while(|(summary, _)| came_later(summary));
-        let predicate = |event: &StoredEvent| event.occurred_at > instant && predicate(event);
-        if later.any(|(summary, event)| summary.is_visible_to_rules && predicate(event.read(|_| {}))) {
-            return true;
-        }
-        let all = self.in_memory.iter().next().is_none_or(|(oldest, _)| came_later(oldest));
-        if all && self.on_disk.newest_received_at().is_some_and(|received_at| received_at > instant) {
-            self.miss();
-        }
-        false
+        self.later_than(instant).any(|event| predicate(event))
     }
 
     /// Removes the events from `number` on, which an aborted decision has added.
@@ -243,6 +247,11 @@ impl EventLog {
     pub fn is_duplicate(&self, event: &Event, at: Timestamp, settings: &DecisionSettings) -> bool {
         let mut ids = std::iter::once(&event.message_id).chain(&event.former_message_id);
         ids.any(|id| self.is_duplicate_by_id(id, event, at, settings))
+    }
+
+    /// Returns the newest event in memory that has this message id.
+    pub fn newest_with_id(&self, id: &MessageId) -> Option<&Arc<StoredEvent>> {
+        self.in_memory.with_hash(EventEntry::hash(id.as_str())).filter(|known| known.message_id == *id).last()
     }
 
     /// Whether the log has an event with the same message id, timestamp, name and properties.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use baton_governance::{AttemptOutcome, EnrolmentData, ProviderReply};
 use baton_model::erasure::RetainedState;
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId};
 use baton_model::profile::SendingPause;
@@ -27,6 +28,8 @@ pub struct HistoryRow {
     pub at: Timestamp,
     /// The documents it was decided under.
     pub version: DefinitionsVersion,
+    /// The data format whose rules decided it. `None` below [`DataFormat::INPUT_FORMATS`].
+    pub format: Option<DataFormat>,
     /// The input itself.
     pub input: HistoryInput,
 }
@@ -40,8 +43,8 @@ pub enum HistoryInput {
         event: Arc<StoredEvent>,
         /// The traits that the event set.
         traits: Fields,
-        /// Whether its timestamp was ahead of the node's clock, and was replaced by the receive time.
-        from_the_future: bool,
+        /// How its timestamp relates to the time of receipt.
+        arrival: EventArrival,
     },
     /// Baton generated an event. A replay skips this row, because the preceding input generates it again.
     Emitted {
@@ -183,6 +186,17 @@ pub enum HistoryInput {
         /// The name of the dead letter.
         dead_letter: String,
     },
+}
+
+/// How an event's timestamp relates to the time at which it was received.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EventArrival {
+    /// The event is recent, or is marked as historical.
+    Normal,
+    /// The timestamp was ahead of the node's clock, and was replaced by the receive time.
+    FromTheFuture,
+    /// The event is too old to trigger journeys, although its sender did not mark it as historical.
+    Late,
 }
 
 /// What an input reports about a message.

@@ -22,6 +22,7 @@ mod commands;
 mod conversation;
 mod customer;
 mod decision;
+mod digest;
 mod environment;
 mod event_log;
 mod failures;
@@ -55,7 +56,7 @@ pub use customer::prediction::PredictedOutcome;
 pub use customer::sample::{SampleOptions, TemplateSample};
 pub use customer::segment_query::SegmentQuery;
 pub use decision::{
-    AddressChange, ApprovalChange, ConversationRowChange, Decision, SectionSet, TimerChange, WakeViolation,
+    AddressChange, ApprovalChange, ConversationRowChange, Decision, SectionSet, SetChange, TimerChange, WakeViolation,
 };
 pub use environment::{DecisionEnvironment, DecisionSettings};
 pub use event_log::dedup::DedupEntry;
@@ -63,11 +64,12 @@ pub use event_log::entry::{EventContent, EventEntry, EventRow, MissingEventError
 pub use event_log::on_disk::EventsOnDisk;
 pub use event_log::rule_state::CHECKPOINT_INPUTS;
 pub use failures::{DecisionFailure, DecisionFailures, ParkedState};
-pub use history_row::{HistoryInput, HistoryRow, MessageReport};
+pub use history_row::{EventArrival, HistoryInput, HistoryRow, MessageReport};
+pub use merge::subscribers::{identity_from_history, is_unverified};
 pub use merge::{CrossCustomerRequest, CrossCustomerTask, MergeBatch, MergeStep, explain_merge_refusal};
 pub use phases::goals::goal_value;
 pub use profile::device::{DEVICE_REMOVED, registered_device, token_in};
-pub use profile::imported::ImportedConsent;
+pub use profile::imported::{ImportedConsent, UNDONE_IMPORT};
 pub use profile::statement_of;
 pub use render_inputs::RenderInputs;
 pub use response::{

@@ -13,6 +13,7 @@ pub(crate) mod claim;
 mod enrolments;
 pub(crate) mod profile;
 pub(crate) mod seal;
+pub(crate) mod subscribers;
 
 use std::sync::Arc;
 
@@ -107,6 +108,18 @@ pub enum CrossCustomerTask {
         /// Whether the merge was still in progress, so that the id may turn out to be another customer's alias.
         is_open: bool,
     },
+    /// Find the provisional customers who have one of this customer's addresses. They are not known yet,
+    /// so `other` is this customer.
+    LinkSubscribers {
+        /// The current and the former email addresses.
+        emails: Vec<String>,
+        /// The phone number.
+        phone: Option<String>,
+        /// The input that made the request.
+        number: InputNumber,
+        /// The time of that input.
+        at: Timestamp,
+    },
 }
 
 impl MergeStep {
@@ -124,6 +137,7 @@ impl CrossCustomerRequest {
                 claim.at
             }
             CrossCustomerTask::Forget { tombstone, .. } => tombstone.erased_at,
+            CrossCustomerTask::LinkSubscribers { at, .. } => *at,
         }
     }
 }

@@ -6,8 +6,10 @@
 
 pub(crate) mod arm_timers;
 pub(crate) mod attribution;
+mod digest_items;
 pub(crate) mod enrolments;
 pub(crate) mod entries;
+pub(crate) mod event_order;
 pub(crate) mod exits;
 pub(crate) mod experiments;
 pub(crate) mod finish;

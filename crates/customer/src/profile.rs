@@ -11,10 +11,12 @@ mod group;
 pub(crate) mod imported;
 mod last_seen;
 mod older_formats;
+pub(crate) mod parts;
 pub(crate) mod subscription;
 pub(crate) mod ticket;
 
 use self::imported::ImportedConsent;
+use baton_model::customer_set::{GROUP_TRAIT, LISTS_TRAIT};
 use baton_model::event::{Event, EventKind, IMPORTED};
 use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
@@ -46,6 +48,7 @@ pub(crate) fn after_event(
     event: &Event,
     times: EventTimes,
     log: &EventLog,
+    format: DataFormat,
 ) -> Result<Option<Profile>, EventRejection> {
     let statement = statement_of(event, times.occurred_at)?;
     let change = reserved_handler(event).filter(|_| !is_unsigned(event));
@@ -54,8 +57,10 @@ pub(crate) fn after_event(
     let trusted_locale =
         (profile.unsigned.locale && !is_unsigned(event)).then(|| event.context.text("locale")).flatten();
     let has_context_data = event.context.contains(device::FIELD) || last_seen::differs(profile, &event.context);
-    let imported = ImportedConsent::from_event(event);
+    let imported = ImportedConsent::from_event(event, format);
+    let undone_import = imported::undone_by(event);
     let has_profile_data = imported.is_some()
+        || undone_import.is_some()
         || statement.is_some()
         || change.is_some()
         || device::is_removal(event)
@@ -64,10 +69,18 @@ pub(crate) fn after_event(
         return Ok(None);
     }
     let mut next = profile.clone();
-    if is_group_event {
-        group::join(&mut next, event, stated_at);
-    } else {
-        next.update_traits(&event.traits, stated_at);
+    let keeps_group = group::is_protected(profile, event, format);
+    if !is_group_event {
+        next.update_traits(event.traits.iter().filter(|(name, _)| !keeps_group || *name != GROUP_TRAIT), stated_at);
+        // Without a timestamp, an event keeps its place in the order of arrival.
+        if format >= DataFormat::FAN_OUTS && event.client_timestamp.is_some() && !group::is_untrusted(event) {
+            for name in [GROUP_TRAIT, LISTS_TRAIT].into_iter().filter(|name| event.traits.contains_key(*name)) {
+                parts::touch(&mut next, name, [parts::WHOLE], stated_at);
+            }
+            group::keep_later_traits(profile, &mut next, event, stated_at);
+        }
+    } else if !keeps_group {
+        group::join(&mut next, event, stated_at, format);
     }
     if let Some(statement) = statement {
         if let Some(consent) = consent::confirmed_with(&statement, &event.properties) {
@@ -77,6 +90,10 @@ pub(crate) fn after_event(
     }
     for statement in imported.iter().flat_map(|imported| imported.statements(times.received_at)) {
         next.record(statement);
+    }
+    if let Some(name) = undone_import {
+        next.consents.retain(|_, stated| !stated.is_from_import(name));
+        next.subscriptions.retain(|_, stated| !stated.is_from_import(name));
     }
     if let Some(change) = change {
         change(&mut next, &event.properties, stated_at)?;
@@ -92,6 +109,7 @@ pub(crate) fn after_event(
 
 /// Replaces the customer's profile, updates the records of changed addresses, and notes which facts have changed.
 pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
+    crate::merge::subscribers::observe_profile(turn, &mut profile);
     let before = &turn.state.profile;
     if turn.environment.settings.format >= DataFormat::SUPPRESSION_LIST {
         profile.keep_address_times(before);

@@ -17,9 +17,13 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::TemplateId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 
 use crate::commands::permit::event_fields;
 use crate::{DeliveryPermit, HttpCall};
+
+/// The name under which the resolved time zone is stored among the traits, if the template reads it.
+const ZONE_TRAIT: &str = "$timezone";
 
 /// The part of a permit that the message depends on.
 #[derive(Clone, PartialEq)]
@@ -100,6 +104,12 @@ impl RenderInputs {
                 ..StoredEvent::clone(event)
             }))
         });
+        let mut traits =
+            if permitted.call.is_some() { Fields::new() } else { reads.field("customer").apply(&permitted.customer) };
+        if *reads.field("message").field("timezone") == FieldSelection::All {
+            let zone = baton_model::time::zone_name(&permitted.zone).into_owned();
+            traits.insert(ZONE_TRAIT.to_owned(), Value::String(zone));
+        }
         // Every channel but email delivers the variables themselves, as data.
         let is_text_only = channel_kind == Some(ChannelKind::Email) && !permitted.lacks_items;
         Self {
@@ -108,11 +118,7 @@ impl RenderInputs {
             address: permitted.address.clone(),
             providers: permitted.providers.clone(),
             language: permitted.language.clone(),
-            traits: if permitted.call.is_some() {
-                Fields::new()
-            } else {
-                reads.field("customer").apply(&permitted.customer)
-            },
+            traits,
             event,
             captured,
             vars: if is_text_only { reads.field("vars") } else { &FieldSelection::All }.apply(&permitted.vars),
@@ -161,9 +167,10 @@ impl RenderInputs {
     }
 
     /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
-    pub fn into_permit(self, send: &OutboundMessage) -> DeliveryPermit {
+    pub fn into_permit(mut self, send: &OutboundMessage) -> DeliveryPermit {
         let kind = &*send.kind;
         let enrolment_data = self.to_enrolment_data(None);
+        let zone = self.traits.remove(ZONE_TRAIT).and_then(|zone| baton_model::time::zone(zone.as_str()?));
         DeliveryPermit {
             send: send.id,
             attempt: AttemptId { epoch: Epoch(0), number: 1, failed: 0 },
@@ -184,6 +191,7 @@ impl RenderInputs {
             providers: self.providers,
             customer: self.traits,
             language: self.language,
+            zone: zone.unwrap_or(TimeZone::UTC),
             event: enrolment_data.as_ref().map(|data| event_fields(&data.event)).unwrap_or_default(),
             context: enrolment_data.as_ref().map(|data| data.context().to_fields()).unwrap_or_default(),
             enrolment_data,

@@ -15,18 +15,19 @@ use baton_journey::definitions::Definitions;
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::decision::DecisionRecord;
 use baton_model::event::Event;
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use crate::commands::ingest::{self, EventTiming};
 use crate::merge::claim;
 use crate::{
-    CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, HistoryInput, HistoryRow,
-    MergeCause, MergeHandover, MergeStep, PermitResponse, TimerKey,
+    CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, EventArrival, HistoryInput,
+    HistoryRow, MergeCause, MergeHandover, MergeStep, PermitResponse, TimerKey,
 };
 
 pub use enrolment_data::recover_enrolment_data;
@@ -34,6 +35,9 @@ pub use permit::{ReplayedPermit, replay_permit};
 
 /// The most decisions in one replay, which is a few seconds of work.
 const DECISIONS_MAX: usize = 100_000;
+
+/// The newest data format that an input without one can have been decided under.
+const LAST_UNRECORDED_FORMAT: DataFormat = DataFormat(DataFormat::INPUT_FORMATS.0 - 1);
 
 /// The history is too long to replay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -59,10 +63,10 @@ impl RecordedHistory {
         let inputs = (1..).map(InputNumber).zip(events).map(|(number, mut event)| {
             let at = baton_model::time::to_millis(event.timestamp.unwrap_or(Timestamp::MIN));
             let traits = std::mem::take(&mut event.traits);
-            let timing = EventTiming { occurred_at: at, from_the_future: false, historical: event.historical };
+            let timing = EventTiming { occurred_at: at, arrival: EventArrival::Normal, historical: event.historical };
             let event = Arc::new(ingest::to_stored_event(event, timing, number, at));
-            let input = HistoryInput::Event { event, traits, from_the_future: false };
-            HistoryRow { number, at, version: DefinitionsVersion(0), input }
+            let input = HistoryInput::Event { event, traits, arrival: EventArrival::Normal };
+            HistoryRow { number, at, version: DefinitionsVersion(0), format: None, input }
         });
         Self { customer, inputs: inputs.collect() }
     }
@@ -199,13 +203,16 @@ impl HistoryReplayer {
 
     /// Replays one input, and returns its response.
     fn replay_input(&mut self, row: HistoryRow) -> Result<CommandResponse, ReplayLimitError> {
-        let HistoryRow { at, version, input, .. } = row;
+        let HistoryRow { at, version, format, input, .. } = row;
         self.at = at;
+        if self.original_versions.is_some() {
+            self.settings.format = format.unwrap_or(self.settings.format.min(LAST_UNRECORDED_FORMAT));
+        }
         if let Some(known) = self.original_versions.as_ref().and_then(|versions| versions.version(version)) {
             self.library.insert(Arc::clone(known));
         }
         let command = match input {
-            HistoryInput::Event { event, traits, .. } => self.ingest(to_incoming_event(&event, traits)),
+            HistoryInput::Event { event, traits, arrival } => self.ingest(to_incoming_event(&event, traits), arrival),
             HistoryInput::Timer { .. } => CustomerCommand::Wake,
             HistoryInput::Permit { send, epoch } => {
                 self.epoch = epoch;
@@ -283,7 +290,11 @@ impl HistoryReplayer {
 
     /// Returns the command for an event, and enables merging only if the event originally began a merge. Replaying the
     /// recorded claim afterwards would be too late, because the event's own messages must wait for the merge.
-    fn ingest(&mut self, event: Event) -> CustomerCommand {
+    fn ingest(&mut self, mut event: Event, arrival: EventArrival) -> CustomerCommand {
+        // The setting may have changed since, so the recorded input determines whether the event is late.
+        let is_late = arrival == EventArrival::Late;
+        event.historical &= !is_late;
+        self.settings.trigger_max_age = if is_late { SignedDuration::ZERO } else { SignedDuration::MAX };
         let has_claimed =
             claim::visitor_in(&event).is_some_and(|visitor| self.original.claims.contains(&(self.at, visitor)));
         self.settings.merge.mode = if has_claimed { MergeMode::On } else { MergeMode::Off };

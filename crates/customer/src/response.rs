@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use baton_governance::{AttemptId, EnrolmentData};
 use baton_model::erasure::Tombstone;
+use baton_model::event::EventWarning;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
@@ -21,6 +22,7 @@ use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId, TopicId};
 use baton_model::tracking::Tracking;
 use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 
 /// The response to a command.
 #[derive(Debug, Clone, PartialEq)]
@@ -70,9 +72,9 @@ pub enum IngestVerdict {
     /// The event was accepted.
     Accepted,
     /// It was accepted, but did not have the effect that its sender probably expects.
-    Warned(baton_model::event::EventWarning),
-    /// The event was accepted earlier. Nothing was written.
-    Duplicate,
+    Warned(Vec<EventWarning>),
+    /// The event was accepted earlier. Nothing was written. It has a warning if it differs from the original.
+    Duplicate(Option<EventWarning>),
     /// The event was rejected. Nothing was written.
     Rejected(EventRejection),
 }
@@ -151,6 +153,8 @@ pub struct DeliveryPermit {
     pub customer: Fields,
     /// The customer's language, if it is known.
     pub language: Option<Language>,
+    /// The recipient's time zone, or else the journey's or the cluster's.
+    pub zone: TimeZone,
     /// The event that started the enrolment: `name`, `timestamp`, `properties`, `context`.
     pub event: Fields,
     /// The enrolment's context: the entry event's properties, and the values that steps have captured.

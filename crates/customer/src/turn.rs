@@ -15,6 +15,8 @@ use baton_governance::{OutboxChange, Provenance, SendIntent};
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
 use baton_model::decision::DecisionCause;
+use baton_model::event::EventWarning;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::Reason;
@@ -84,6 +86,8 @@ pub(crate) struct Turn<'a> {
 /// The rows and statistics that a turn produces, besides the new state.
 #[derive(Debug, Default)]
 pub(crate) struct TurnOutput {
+    /// Whether provisional customers with the same address must learn of this decision.
+    pub links_subscribers: bool,
     pub rows: Vec<HistoryRow>,
     pub records: Vec<baton_model::decision::DecisionRecord>,
     pub memberships: Vec<SegmentMemberChange>,
@@ -98,8 +102,8 @@ pub(crate) struct TurnOutput {
 pub(crate) enum AbortReason {
     /// The event is rejected.
     Rejected(EventRejection),
-    /// The event was accepted earlier.
-    Duplicate,
+    /// The event was accepted earlier. It has a warning if it differs from the original.
+    Duplicate(Option<EventWarning>),
     /// The command is invalid in the current state, for this reason.
     Refused(String),
     /// The command refers to something that the customer does not have.
@@ -123,9 +127,15 @@ impl Turn<'_> {
         self.state.head.next_input = InputNumber(number.0 + 1);
         self.input = number;
         self.cause = cause;
-        let row = HistoryRow { number, at: self.at, version: self.current.version, input };
+        let format = self.supports(DataFormat::INPUT_FORMATS).then_some(self.environment.settings.format);
+        let row = HistoryRow { number, at: self.at, version: self.current.version, format, input };
         DecisionFailures::observe_input(&mut self.state.failures, &row);
         self.output.rows.push(row);
+    }
+
+    /// Whether the decision follows the rules that came with a data format.
+    pub fn supports(&self, feature: DataFormat) -> bool {
+        self.environment.settings.format >= feature
     }
 
     /// Returns the journey in the enrolment's version, or `None` if that is no longer available.

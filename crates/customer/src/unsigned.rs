@@ -8,8 +8,8 @@ use std::sync::LazyLock;
 
 use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
-use baton_journey::step::add_or_remove::LISTS_TRAIT;
-use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
+use baton_model::customer_set::LISTS_TRAIT;
+use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::inbox;
@@ -25,7 +25,7 @@ use crate::steps::emit::{JOURNEY_SCHEDULED, SEGMENT_ENTERED, SEGMENT_LEFT};
 use crate::turn::Turn;
 
 /// The events that have a built-in effect, or that Baton generates. They are rejected if unsigned.
-const RESERVED: [&str; 15] = [
+const RESERVED: [&str; 16] = [
     baton_model::survey::SURVEY_ANSWERED,
     baton_model::identity::CUSTOMER_MERGED,
     consent::CHANGED,
@@ -37,6 +37,7 @@ const RESERVED: [&str; 15] = [
     device::DEVICE_DELETED,
     inbox::DISMISSED,
     MESSAGE_RECEIVED,
+    UNVERIFIED_MESSAGE_RECEIVED,
     JOURNEY_STARTED,
     JOURNEY_SCHEDULED,
     SEGMENT_ENTERED,
@@ -116,7 +117,10 @@ pub(crate) fn restricted_profile_after(
     ];
     for remove in removals {
         remove(event, &turn.current.taxonomy);
-        let Some(mut after) = profile::after_event(before, event, times, turn.log)? else { break };
+        let Some(mut after) = profile::after_event(before, event, times, turn.log, turn.environment.settings.format)?
+        else {
+            break;
+        };
         if is_allowed(before, &mut after) {
             return Ok((after != *before).then_some(after));
         }

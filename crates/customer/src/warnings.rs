@@ -43,6 +43,10 @@ pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
             _ => {}
         }
     }
+    if event.kind == EventKind::Group && !event.properties.contains("group_id") && !event.traits.contains_key("id") {
+        let message = "is missing, so the customer belongs to no group that a fan-out can name".to_owned();
+        warnings.push(EventWarning::new("near_special_event", "properties.group_id", message));
+    }
     let zones = [("traits", event.traits.get("timezone").cloned()), ("context", event.context.get("timezone"))];
     warnings.extend(zones.into_iter().filter_map(|(object, zone)| unknown_zone(object, &zone?)));
     warnings

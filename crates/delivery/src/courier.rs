@@ -120,7 +120,8 @@ impl ProviderAdmission for NodeAdmission {
             let Some(slot) = &mut self.slot else { return later("the channel is no longer an inbox".to_owned()) };
             track(&parts.links, &mut delivery);
             let address = screening.destination.as_ref().map(|destination| destination.address.clone());
-            let stream = ReputationStream::new(delivery.channel.clone(), screening.contact.category);
+            let stream =
+                ReputationStream::new(delivery.channel.clone(), screening.contact.category, screening.journey.as_ref());
             let library = parts.definitions.newest();
             match parts.list.screen(&mut delivery, screening, &library.current().taxonomy).await {
                 Ok(()) => {}

@@ -10,6 +10,7 @@
 
 pub mod courier;
 pub mod delivery_health;
+pub mod inbound;
 pub mod items;
 pub mod links;
 pub mod provider_health;

@@ -15,6 +15,8 @@
 //! tag. It contains the version (1), send id and customer. So are tracked links, survey answers, inbox keys, console
 //! sessions and, from data format 8, unsubscribe links. Those then contain the send id, followed by the customer,
 //! topic, channel type and address, separated by 0x00.
+//!
+//! A *short reference* is a send id and its tag in hexadecimal, because mail servers may change the case of an address.
 
 use std::sync::Arc;
 
@@ -39,6 +41,9 @@ const BLOCK_BYTES: usize = 32;
 
 /// The tag size of a reference. Providers allow little room, and 96 bits cannot be guessed (RFC 2104 §5).
 const REFERENCE_TAG_BYTES: usize = 12;
+
+/// The tag size of a short reference, which is what the local part of an address has room for.
+const SHORT_TAG_BYTES: usize = baton_mail::reference::SHORT_DIGITS / 2 - size_of::<SendId>();
 
 /// The tag size of all other kinds of token.
 const TAG_BYTES: usize = 16;
@@ -194,6 +199,15 @@ impl MessageLinks {
         Some((std::str::from_utf8(customer).ok()?.parse().ok()?, SendId(u128::from_be_bytes(*send))))
     }
 
+    /// Returns the send in a short reference, or `None` if this cluster did not create it.
+    pub fn open_short_reference(&self, reference: &str) -> Option<SendId> {
+        let send = reference.get(..reference.len().checked_sub(2 * SHORT_TAG_BYTES)?)?.parse().ok()?;
+        let key = self.reference_signer()?.mac_key;
+        // Verifying an HMAC of the reference makes the comparison constant-time.
+        let expected = hmac::sign(&key, self.short_reference(send)?.as_bytes());
+        hmac::verify(&key, reference.as_bytes(), expected.as_ref()).ok().map(|()| send)
+    }
+
     /// Returns a signer whose keys are unique to `kind`, or `None` while the cluster has no link key.
     pub fn signer(&self, kind: &str) -> Option<LinkSigner> {
         Some(LinkSigner::for_kind(self.system.topology().link_key.as_ref()?, kind, TAG_BYTES))
@@ -207,6 +221,11 @@ impl MessageLinks {
 impl CallbackReferences for MessageLinks {
     fn reference(&self, customer: &CustomerId, send: SendId) -> Option<String> {
         Some(self.reference_signer()?.seal(&[&send.0.to_be_bytes(), customer.as_str().as_bytes()].concat()))
+    }
+
+    fn short_reference(&self, send: SendId) -> Option<String> {
+        let tag = hmac::sign(&self.signer("short references")?.mac_key, &send.0.to_be_bytes());
+        Some(format!("{send}{}", hex::encode(&tag.as_ref()[..SHORT_TAG_BYTES])))
     }
 
     fn callback_url(&self, provider: &str, reference: &str) -> Option<String> {

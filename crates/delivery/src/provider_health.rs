@@ -17,7 +17,8 @@ use jiff::Timestamp;
 use tokio::time::sleep;
 
 use crate::delivery_health::NationalNumberCounter;
-use crate::providers::RecipeAccount;
+use crate::inbound::InboundActivity;
+use crate::providers::{RecipeAccount, RelayInbound};
 use crate::reputation::ReputationTracker;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -49,6 +50,10 @@ pub struct ProviderHealth {
     pub courier: Arc<ProviderCourier>,
     /// The accounts of recipe providers, by provider name.
     pub accounts: BTreeMap<String, Arc<RecipeAccount>>,
+    /// How each SMTP provider receives bounces and replies, by provider name.
+    pub relays: BTreeMap<String, RelayInbound>,
+    /// What has arrived from the providers.
+    pub inbound: InboundActivity,
     /// Bounce and complaint rates by channel.
     pub reputation: ReputationTracker,
     /// The sends that wait for a provider.

@@ -1,6 +1,7 @@
 //! Builds the providers from a node's configuration.
 
 mod recipes;
+mod relays;
 mod trial;
 
 use std::collections::BTreeMap;
@@ -18,11 +19,12 @@ use baton_providers::call::{CallConfig, CallConfigError, CallProvider};
 use baton_providers::delivery::{BreakerConfig, GateConfig, ProviderRate};
 use baton_providers::file::{FileSink, OpenFileError};
 use baton_providers::http::HttpProvider;
-use baton_providers::smtp::{SmtpConfig, SmtpConfigError, SmtpProvider, SmtpTlsMode};
+use baton_providers::smtp::{RETURN_PATH_USER_MAX, SmtpConfig, SmtpConfigError, SmtpProvider, SmtpTlsMode};
 use baton_providers::webhook::{WebhookConfig, WebhookConfigError, WebhookProvider};
 use baton_providers::{ProviderCourier, ProviderRegistration, Secret, UnknownProviderError};
 
 pub use recipes::RecipeAccount;
+pub use relays::RelayInbound;
 pub use trial::standalone_delivery;
 pub use trial::{ProviderTrial, ProviderTrialResult};
 
@@ -96,6 +98,8 @@ pub struct ConfiguredProviders {
     channels: BTreeMap<ChannelId, Vec<String>>,
     /// The accounts of recipe providers, by provider name.
     pub accounts: BTreeMap<String, Arc<RecipeAccount>>,
+    /// How each SMTP provider receives bounces and replies, by provider name.
+    pub relays: BTreeMap<String, RelayInbound>,
 }
 
 struct Limits {
@@ -112,6 +116,8 @@ enum Transport {
     },
     /// A recipe provider that has no source of send references yet.
     Http(Box<HttpProvider>),
+    /// An SMTP provider that has none yet either.
+    Smtp(Box<SmtpProvider>),
     Ready(Arc<dyn Provider>),
 }
 
@@ -119,8 +125,9 @@ impl ConfiguredProviders {
     /// Validates the configuration and builds the providers, without opening their files or connections.
     pub fn from_config(config: &DeliveryConfig) -> Result<Self, ProviderSetupError> {
         let mut accounts = BTreeMap::new();
+        let mut relays = BTreeMap::new();
         let ready = |(name, provider): (&String, &ProviderSection)| -> Result<_, ProviderSetupError> {
-            let transport = transport(name, provider, &mut accounts)?;
+            let transport = transport(name, provider, &mut accounts, &mut relays)?;
             let secrets =
                 if let Transport::Http(provider) = &transport { provider.secrets() } else { secrets(&provider.kind) };
             Ok((transport, limits(name, provider)?, secrets))
@@ -130,7 +137,7 @@ impl ConfiguredProviders {
             Err(error) => Err(ProviderSetupError::Channel { channel: channel.clone(), reason: error.to_string() }),
         });
         let transports = config.providers.iter().map(ready).collect::<Result<_, _>>()?;
-        Ok(Self { transports, channels: channels.collect::<Result<_, _>>()?, accounts })
+        Ok(Self { transports, channels: channels.collect::<Result<_, _>>()?, accounts, relays })
     }
 
     /// Returns the provider limits that decisions take into account. Only recipe providers have any.
@@ -161,6 +168,7 @@ impl ConfiguredProviders {
             let provider = match transport {
                 Transport::Ready(provider) => provider,
                 Transport::Http(provider) => Arc::new(provider.with_references(references.cloned())),
+                Transport::Smtp(provider) => Arc::new(provider.with_references(references.cloned())),
                 Transport::File { name, path } => match FileSink::open(&name, &path) {
                     Ok(file) => Arc::new(file),
                     Err(source) => return Err(ProviderSetupError::File { name, source }),
@@ -203,11 +211,12 @@ fn secrets(kind: &ProviderKind) -> Vec<Secret> {
     }
 }
 
-/// Builds one provider, and adds its account to `accounts` if it has a recipe.
+/// Builds one provider, and adds it to `accounts` if it has a recipe, or to `relays` if it uses SMTP.
 fn transport(
     name: &str,
     config: &ProviderSection,
     accounts: &mut BTreeMap<String, Arc<RecipeAccount>>,
+    relays: &mut BTreeMap<String, RelayInbound>,
 ) -> Result<Transport, ProviderSetupError> {
     let timeout = Duration::from_secs(config.timeout_seconds);
     Ok(Transport::Ready(match &config.kind {
@@ -237,7 +246,9 @@ fn transport(
             };
             Arc::new(CallProvider::new(config).map_err(|error| call_config_error(name, error))?)
         }
-        ProviderKind::Smtp { host, port, security, user, password, from, hello_name } => {
+        ProviderKind::Smtp { host, port, security, user, password, from, hello_name, ca, inbound } => {
+            let login = (user.as_ref(), password.as_ref());
+            relays.insert(name.to_owned(), RelayInbound::from_config(name, inbound, login, ca.as_deref())?);
             let config = SmtpConfig {
                 name: name.to_owned(),
                 host: host.clone(),
@@ -250,12 +261,26 @@ fn transport(
                 credentials: user.clone().zip(password.clone()),
                 from: from.clone(),
                 hello_name: hello_name.clone(),
+                return_path: inbound.return_path.clone(),
+                ca: ca.clone(),
                 connect_timeout: CONNECT_TIMEOUT,
                 timeout,
             };
-            Arc::new(SmtpProvider::new(config).map_err(|error| smtp_config_error(name, error))?)
+            let provider = SmtpProvider::new(config).map_err(|error| smtp_config_error(name, error))?;
+            return Ok(Transport::Smtp(Box::new(provider)));
         }
     }))
+}
+
+/// Checks the name of a provider that has a webhook. `kind` describes the provider.
+fn check_name_in_urls(name: &str, kind: &str) -> Result<(), ProviderSetupError> {
+    if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
+        let reason = format!(
+            "is {kind}, so the provider's name appears in URLs: use only letters, digits, `-` and `_` in the name"
+        );
+        return Err(key_error(name, "type", reason));
+    }
+    Ok(())
 }
 
 fn key_error(name: &str, key: &str, reason: impl Into<String>) -> ProviderSetupError {
@@ -301,6 +326,15 @@ fn smtp_config_error(name: &str, error: SmtpConfigError) -> ProviderSetupError {
             "from",
             format!("is `{from}`: expected an email address such as `Shop <hello@shop.example>`"),
         ),
+        SmtpConfigError::ReturnPath => key_error(
+            name,
+            "return_path",
+            format!(
+                "must be an address with at most {RETURN_PATH_USER_MAX} characters before the `@`, such as \
+                 `bounces@shop.example`, because each email adds `+` and its reference"
+            ),
+        ),
+        SmtpConfigError::Ca(reason) => key_error(name, "ca", format!("cannot be read: {reason}")),
         SmtpConfigError::Tls { host, source } => {
             let reason = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
             key_error(name, "host", format!("is `{host}`, for which TLS cannot be set up: {reason}"))

@@ -1,5 +1,5 @@
-//! Pauses a channel automatically when its bounce or complaint rate is too high, because providers close such accounts.
-//! Transactional messages are counted separately, and only their own rates pause them.
+//! Pauses sending automatically when a bounce or complaint rate is too high, because providers close such accounts.
+//! Each transactional journey is rated and paused by itself. All other messages are rated and paused by channel.
 //!
 //! Each node counts the messages that it sent in the last day, in memory. A report counts only if this node sent for
 //! that shard in that hour, so reports about an earlier leader's messages are ignored.
@@ -15,16 +15,16 @@ use baton_model::ids::ShardId;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_model::send::{Category, MessageStatus};
-use baton_model::text_id::ChannelId;
+use baton_model::text_id::{ChannelId, JourneyId};
 use jiff::Timestamp;
 use tokio::time::sleep;
 
 use crate::provider_health::ProviderHealth;
 
-/// The author recorded on a kill switch that pauses a whole channel because of its transactional messages.
+/// The author recorded on a kill switch that pauses a transactional journey.
 const BY_TRANSACTIONAL: &str = "reputation of transactional messages";
 
-/// How long a channel stays paused, unless an operator resumes it.
+/// How long a pause lasts, unless an operator ends it.
 const PAUSE: Duration = Duration::from_hours(24);
 
 /// The window over which rates are computed.
@@ -40,17 +40,23 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub struct ReputationTracker(Mutex<BTreeMap<ReputationStream, HourlyCounts>>);
 
-/// A group of messages that are rated together: either the transactional or the other messages of a channel.
+/// A group of messages on one channel that are rated together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReputationStream {
     channel: ChannelId,
-    is_transactional: bool,
+    /// The journey, if the messages are transactional.
+    journey: Option<JourneyId>,
 }
 
 impl ReputationStream {
-    /// Returns the stream of a message with this channel and category.
-    pub fn new(channel: ChannelId, category: Category) -> Self {
-        Self { channel, is_transactional: category == Category::Transactional }
+    /// Returns the stream of a message. A test message has no journey.
+    pub fn new(channel: ChannelId, category: Category, journey: Option<&JourneyId>) -> Self {
+        Self { channel, journey: journey.filter(|_| category == Category::Transactional).cloned() }
+    }
+
+    /// The kill switch that pauses the stream.
+    fn scope(&self) -> KillSwitchScope {
+        self.journey.clone().map_or_else(|| KillSwitchScope::Channel(self.channel.clone()), KillSwitchScope::Journey)
     }
 }
 
@@ -99,10 +105,23 @@ impl ReputationTracker {
 
     /// Returns the streams that exceed a limit, each with a description, and drops expired counts.
     fn over_limit(&self, limits: &DeliveryConfig, now: Timestamp) -> Vec<(ReputationStream, String)> {
-        let judge = |(stream, hours): (&ReputationStream, &mut HourlyCounts)| {
+        let mut all = self.lock();
+        all.retain(|_, hours| {
             hours.retain(|(sent_in, _), _| hour(now) - sent_in < WINDOW_HOURS);
+            !hours.is_empty()
+        });
+        let judge = |(stream, hours): (&ReputationStream, &HourlyCounts)| {
             let sum = |count: fn(&Counts) -> u32| hours.values().map(count).fold(0, u32::saturating_add);
-            let sent = sum(|counts| counts.sent);
+            let mut sent = sum(|counts| counts.sent);
+            if sent < SENT_MIN && stream.journey.is_some() {
+                // A small journey has no meaningful rate, but its reports alone can endanger the account.
+                let transactional =
+                    all.iter().filter(|(other, _)| other.channel == stream.channel && other.journey.is_some());
+                sent = transactional
+                    .flat_map(|(_, hours)| hours.values())
+                    .map(|counts| counts.sent)
+                    .fold(0, u32::saturating_add);
+            }
             let reports = [
                 (sum(|counts| counts.bounced), "bounced", limits.bounces_percent_max),
                 (sum(|counts| counts.complained), "drew complaints", limits.complaints_percent_max),
@@ -113,7 +132,7 @@ impl ReputationTracker {
             let (count, what, percent) = reports.into_iter().find(is_beyond).filter(|_| sent >= SENT_MIN)?;
             Some((stream.clone(), format!("{count} of {sent} messages {what}, more than {percent} %")))
         };
-        self.lock().iter_mut().filter_map(judge).collect()
+        all.iter().filter_map(judge).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ReputationStream, HourlyCounts>> {
@@ -121,14 +140,14 @@ impl ReputationTracker {
     }
 }
 
-/// Pauses channels that exceed a limit, until the node stops. `pause` turns on a channel's kill switch with an author,
+/// Pauses streams that exceed a limit, until the node stops. `pause` turns on a kill switch with an author,
 /// a reason and a duration.
 pub async fn watch<F, E>(
     providers: Arc<ProviderHealth>,
     system: Arc<SystemGroup>,
     definitions: Arc<DefinitionStore>,
     limits: DeliveryConfig,
-    pause: impl Fn(ChannelId, &'static str, String, Duration) -> F,
+    pause: impl Fn(KillSwitchScope, &'static str, String, Duration) -> F,
 ) where
     F: Future<Output = Result<(), E>>,
     E: std::fmt::Display,
@@ -137,34 +156,38 @@ pub async fn watch<F, E>(
     loop {
         let now = clock.now();
         let topology = system.topology();
-        for channel in definitions.newest().current().taxonomy.channels.keys() {
-            let mut switches =
-                topology.kill_switches.on.iter().filter(|switch| switch.hold.until.is_none_or(|until| until > now));
-            let held =
-                switches.find(|switch| matches!(&switch.scope, KillSwitchScope::Channel(held) if held == channel));
-            metrics.recipes.set_channel_paused(
-                channel.as_str(),
-                held.is_some_and(|switch| {
-                    [SendingPause::BY_REPUTATION, BY_TRANSACTIONAL].contains(&switch.hold.by.as_str())
-                }),
-            );
-            if let Some(switch) = held {
-                // The person who resumes the channel has seen these reports.
-                let is_partial = !switch.hold.applies_to(Category::Transactional);
-                reputation
-                    .lock()
-                    .retain(|stream, _| stream.channel != *channel || (is_partial && stream.is_transactional));
-            }
+        let library = definitions.newest();
+        let current = library.current();
+        let switches =
+            || topology.kill_switches.on.iter().filter(|switch| switch.hold.until.is_none_or(|until| until > now));
+        let automatic = || {
+            switches()
+                .filter(|switch| [SendingPause::BY_REPUTATION, BY_TRANSACTIONAL].contains(&switch.hold.by.as_str()))
+        };
+        for channel in current.taxonomy.channels.keys() {
+            let is_affected = automatic().any(|switch| match &switch.scope {
+                KillSwitchScope::Journey(id) => current
+                    .journeys
+                    .get(id)
+                    .is_some_and(|journey| journey.messages().any(|(_, step)| step.channels.contains(channel))),
+                scope => *scope == KillSwitchScope::Channel(channel.clone()),
+            });
+            metrics.recipes.set_channel_paused(channel.as_str(), is_affected);
         }
+        // The person who ends a pause has seen the reports so far. A journey that is not published cannot be paused.
+        reputation.lock().retain(|stream, _| {
+            switches().all(|switch| switch.scope != stream.scope())
+                && stream.journey.as_ref().is_none_or(|id| current.journeys.contains_key(id))
+        });
         for (stream, reason) in reputation.over_limit(&limits, now) {
-            let channel = &stream.channel;
-            let by = if stream.is_transactional { BY_TRANSACTIONAL } else { SendingPause::BY_REPUTATION };
-            match pause(channel.clone(), by, reason.clone(), PAUSE).await {
+            let scope = stream.scope();
+            let by = if stream.journey.is_some() { BY_TRANSACTIONAL } else { SendingPause::BY_REPUTATION };
+            match pause(scope.clone(), by, reason.clone(), PAUSE).await {
                 Ok(()) => {
                     reputation.lock().remove(&stream);
-                    tracing::error!(%channel, reason, "paused a channel because of its bounce or complaint rate");
+                    tracing::error!(%scope, reason, "paused sending because of a bounce or complaint rate");
                 }
-                Err(error) => tracing::debug!(%channel, %error, "cannot pause a channel yet"),
+                Err(error) => tracing::debug!(%scope, %error, "cannot pause sending yet"),
             }
         }
         sleep(CHECK_INTERVAL).await;
@@ -185,7 +208,7 @@ mod tests {
         let at = |hour: i64| Timestamp::from_second(hour * 3_600).unwrap();
         let judged = |sent, (reports, status), shard, now| {
             let reputation = ReputationTracker::default();
-            let stream = ReputationStream::new(channel.clone(), Category::Marketing);
+            let stream = ReputationStream::new(channel.clone(), Category::Marketing, None);
             (0..sent).for_each(|_| reputation.record_sent(&stream, ShardId(0), at(1)));
             (0..reports).for_each(|_| reputation.record_report(&stream, [ShardId(9), ShardId(shard)], at(1), status));
             reputation
@@ -203,5 +226,28 @@ mod tests {
         assert_eq!(judged(200, (4, complained), 0, 1), "", "too few reports");
         assert_eq!(judged(200, (21, bounced), 1, 1), "", "another node sent them");
         assert_eq!(judged(200, (21, bounced), 0, 25), "", "that was yesterday");
+    }
+
+    #[test]
+    fn complaints_about_a_transactional_journey_pause_only_that_journey() {
+        let at = Timestamp::UNIX_EPOCH;
+        let stream = |journey: &str| {
+            ReputationStream::new("email".parse().unwrap(), Category::Transactional, Some(&journey.parse().unwrap()))
+        };
+        let paused = |receipts, sign_ups| {
+            let reputation = ReputationTracker::default();
+            (0..receipts).for_each(|_| reputation.record_sent(&stream("receipt"), ShardId(0), at));
+            (0..sign_ups).for_each(|_| reputation.record_sent(&stream("form"), ShardId(0), at));
+            (0..5).for_each(|_| reputation.record_report(&stream("form"), [ShardId(0)], at, MessageStatus::Complained));
+            reputation
+                .over_limit(&DeliveryConfig::default(), at)
+                .iter()
+                .map(|(stream, _)| stream.scope())
+                .collect::<Vec<_>>()
+        };
+        let form = [KillSwitchScope::Journey("form".parse().unwrap())];
+        assert_eq!(paused(200, 5), form);
+        assert_eq!(paused(5_000, 200), form, "its own rate counts");
+        assert_eq!(paused(5_000, 5), [], "it is too small to endanger the account");
     }
 }

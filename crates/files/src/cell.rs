@@ -7,6 +7,7 @@ mod damage;
 mod date;
 pub(crate) mod email;
 mod evidence;
+pub(crate) mod inference;
 mod money;
 mod number;
 mod offset;

@@ -9,13 +9,16 @@
 mod field;
 mod file;
 mod import;
+mod permission;
 mod report;
 mod row;
+mod suggestion;
 mod vendor;
 
 pub use field::{ContactField, ContactStatus};
-pub use file::{ContactColumn, ContactFile, ContactSettings};
+pub use file::{ColumnQuestion, ContactColumn, ContactFile, ContactSettings};
 pub use import::{ContactImport, ImportLimits};
+pub use permission::PermissionHint;
 pub use report::{ContactImportReport, RowOutcome, SkippedRows, SourceRow};
 
 pub use crate::columns::RowCells;

@@ -167,7 +167,7 @@ impl FileImport {
 
     /// Whether a decimal point can be assumed. Programs write one, but spreadsheets follow their locale, and separate
     /// cells with semicolons where it has a decimal comma.
-    fn assumes_decimal_point(&self) -> bool {
+    pub(super) fn assumes_decimal_point(&self) -> bool {
         match &self.table {
             RowFormat::Json => true,
             RowFormat::Csv(table) => table.separator != b';' && !self.source.is_from_spreadsheet(),

@@ -37,6 +37,7 @@ mod message;
 mod pipeline;
 mod policy;
 mod provenance;
+mod reserve;
 mod send_decision;
 #[cfg(test)]
 mod testing;
@@ -61,5 +62,6 @@ pub use policy::{
     AppliesTo, AwaitedSegment, Charter, CheckDocument, Policies, Policy, PolicyDocument, PolicyTrial, entry_refusal,
 };
 pub use provenance::{EventTrust, Provenance};
+pub use reserve::fits_reserve;
 pub use send_decision::{OutboxChange, SendDecision};
 pub use visit::{VisitStatus, visit_status};

@@ -1,7 +1,8 @@
 //! The webhooks of providers, on the public listener.
 //!
 //! `POST` or `GET /providers/NAME`, optionally followed by `/REF`, responds with 200 once everything that it reports is
-//! durable, or with 503 if it must be retried. The provider's recipe defines how a request is authenticated.
+//! durable, or with 503 if it must be retried. The provider's recipe defines how a request is authenticated. For an
+//! SMTP provider, the body is a raw email.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -31,7 +32,7 @@ use crate::write_key;
 /// requests together stay within the [`BodyBudget`].
 const BODY_BYTES_MAX: usize = 32 << 20;
 
-/// The most parts of a multipart body that are not files. Further ones are ignored. An inbound email has a few dozen.
+/// The most parts of a multipart body. Further ones are ignored. An inbound email has a few dozen.
 const PARTS_MAX: usize = 1_000;
 
 /// The most bytes of the part `charsets`, which names an encoding for each of the others. A larger one is ignored.
@@ -129,19 +130,25 @@ fn bearer_token(headers: &HeaderMap) -> Option<String> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().to_owned())
 }
 
-/// Converts the parts that are not files to a UTF-8 form. A part names its encoding in its own header, or the part
-/// `charsets` names all encodings, as in `SendGrid`'s inbound email.
+/// Converts a multipart body to a UTF-8 form, in which each file is only a line of the field `file_names`. A part names
+/// its encoding in its own header, or the part `charsets` names all encodings, as in `SendGrid`'s inbound email.
 async fn as_form(body: Bytes, boundary: String) -> multer::Result<Bytes> {
     let mut parts = multer::Multipart::new(futures::stream::iter([Ok::<_, Infallible>(body)]), boundary);
     let mut fields = Vec::new();
-    while fields.len() < PARTS_MAX
+    let mut files = Vec::new();
+    while fields.len() + files.len() < PARTS_MAX
         && let Some(part) = parts.next_field().await?
     {
-        if let Some(name) = part.name().filter(|_| part.file_name().is_none()).map(str::to_owned) {
+        if let Some(file) = part.file_name() {
+            files.push(file.to_owned());
+        } else if let Some(name) = part.name().map(str::to_owned) {
             let charset = part.content_type().and_then(|media_type| media_type.get_param("charset"));
             let encoding = charset.and_then(|charset| Encoding::for_label(charset.as_str().as_bytes()));
             fields.push((name, encoding, part.bytes().await?));
         }
+    }
+    if !files.is_empty() {
+        fields.push(("file_names".to_owned(), None, files.join("\n").into()));
     }
     let charsets = fields.iter().find(|(name, _, json)| name == "charsets" && json.len() <= CHARSETS_BYTES_MAX);
     let charsets: BTreeMap<String, String> =

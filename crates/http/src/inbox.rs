@@ -2,6 +2,9 @@
 //!
 //! * `GET /inbox` returns `baton.v1.Inbox` as JSON.
 //! * `POST /inbox` with `seen`, `clicked` or `dismissed` returns the same, once the change is durable.
+//! * `GET` and `POST /inbox/preferences` read and change the customer's subscriptions.
+
+mod preferences;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +16,8 @@ use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
+use baton_ports::preferences::PreferenceService;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::sync::Semaphore;
 use tower_http::cors::{Any, CorsLayer};
@@ -31,26 +36,41 @@ const PREFLIGHT_MAX_AGE: Duration = Duration::from_hours(2);
 
 struct InboxApi {
     calls: Arc<dyn InboxCalls>,
+    preferences: Arc<dyn PreferenceService>,
     budget: BodyBudget,
     permits: Semaphore,
 }
 
 /// Returns the routes, both with and without the prefix `path`. `request_max` is the time for a body to arrive.
-pub(crate) fn router(calls: Arc<dyn InboxCalls>, path: &str, request_max: Duration) -> Router {
-    let api = InboxApi { calls, budget: BodyBudget::new(request_max), permits: Semaphore::new(REQUESTS_MAX) };
+pub(crate) fn router(
+    calls: Arc<dyn InboxCalls>,
+    preferences: Arc<dyn PreferenceService>,
+    path: &str,
+    request_max: Duration,
+) -> Router {
+    let api =
+        InboxApi { calls, preferences, budget: BodyBudget::new(request_max), permits: Semaphore::new(REQUESTS_MAX) };
     let cors = CorsLayer::new()
         .allow_origin(Any)
         .allow_methods([Method::GET, Method::POST])
         .allow_headers([AUTHORIZATION, CONTENT_TYPE])
         .expose_headers([RETRY_AFTER])
         .max_age(PREFLIGHT_MAX_AGE);
-    let route = |router: Router<_>, before| router.route(&format!("{before}/inbox"), get(serve).post(serve));
+    let route = |router: Router<_>, before| {
+        router
+            .route(&format!("{before}/inbox"), get(serve).post(serve))
+            .route(&format!("{before}/inbox/preferences"), get(preferences::serve).post(preferences::serve))
+    };
     crate::server::prefixes(path).fold(Router::new(), route).route_layer(cors).with_state(Arc::new(api))
 }
 
 async fn serve(State(api): State<Arc<InboxApi>>, request: Request) -> Response {
-    let error = match api.inbox(request).await {
-        Ok(inbox) => return response::json_text(StatusCode::OK, &inbox),
+    respond(api.inbox(request).await)
+}
+
+fn respond(result: Result<String, InboxError>) -> Response {
+    let error = match result {
+        Ok(json) => return response::json_text(StatusCode::OK, &json),
         Err(error) => error,
     };
     let (status, code, advice) = match error {
@@ -64,21 +84,31 @@ async fn serve(State(api): State<Arc<InboxApi>>, request: Request) -> Response {
 
 impl InboxApi {
     async fn inbox(&self, request: Request) -> Result<String, InboxError> {
+        let (key, change) = self.read::<InboxChange>(request, r#"{"seen": ["ID"], "dismissed": ["ID"]}"#).await?;
+        let _permit = self.permits.try_acquire().map_err(|_| InboxError::Unavailable)?;
+        self.calls.inbox(key, change.unwrap_or_default()).await
+    }
+
+    /// Returns the inbox key, and the body of a `POST`.
+    async fn read<T: DeserializeOwned>(
+        &self,
+        request: Request,
+        example: &str,
+    ) -> Result<(String, Option<T>), InboxError> {
         let (head, body) = request.into_parts();
         let shown = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
         let key =
             shown.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, key)| key.trim().to_owned());
         let key =
             key.ok_or_else(|| InboxError::Key("missing inbox key: send `Authorization: Bearer KEY`".to_owned()))?;
-        let mut change = InboxChange::default();
-        if head.method == Method::POST {
-            let example = r#"send a JSON body of at most 16 KiB, such as {"seen": ["ID"], "dismissed": ["ID"]}"#;
-            let body = self.budget.reserve().read(&head.headers, body, BODY_BYTES_MAX).await;
-            let body = body.map_err(|_| InboxError::Invalid(example.to_owned()))?.decompressed;
-            change =
-                serde_json::from_slice(&body).map_err(|error| InboxError::Invalid(format!("{error}: {example}")))?;
+        if head.method != Method::POST {
+            return Ok((key, None));
         }
-        let _permit = self.permits.try_acquire().map_err(|_| InboxError::Unavailable)?;
-        self.calls.inbox(key, change).await
+        let advice = format!("send a JSON body of at most 16 KiB, such as {example}");
+        let body = self.budget.reserve().read(&head.headers, body, BODY_BYTES_MAX).await;
+        let body = body.map_err(|_| InboxError::Invalid(advice.clone()))?.decompressed;
+        let change =
+            serde_json::from_slice(&body).map_err(|error| InboxError::Invalid(format!("{error}: {advice}")))?;
+        Ok((key, Some(change)))
     }
 }

@@ -48,12 +48,18 @@ pub(crate) enum IngressError {
 }
 
 /// Builds the response from the results of a request's events. A rejected event does not fail the request, because a
-/// retry would be rejected again.
-pub(crate) fn from_results(results: &[EventOutcome]) -> Result<Response, IngressError> {
+/// retry would be rejected again. Warnings describe the customer's journeys, so a browser does not get them.
+pub(crate) fn from_results(results: &[EventOutcome], is_browser: bool) -> Result<Response, IngressError> {
     let mut rejected = Vec::new();
+    let mut warnings = Vec::new();
     for (index, outcome) in results.iter().enumerate() {
+        for warning in outcome.warnings().iter().filter(|_| !is_browser) {
+            let message = one_line(&warning.message, MESSAGE_CHARS_MAX);
+            warnings
+                .push(json!({"index": index, "reason": warning.reason, "field": warning.field, "message": message}));
+        }
         match outcome {
-            EventOutcome::Accepted(_) | EventOutcome::Duplicate => {}
+            EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) => {}
             EventOutcome::Rejected { reason, field } => {
                 let message = one_line(&reason.detail, MESSAGE_CHARS_MAX);
                 rejected
@@ -67,8 +73,12 @@ pub(crate) fn from_results(results: &[EventOutcome]) -> Result<Response, Ingress
             }
         }
     }
-    let body =
-        if rejected.is_empty() { json!({"success": true}) } else { json!({"success": true, "rejected": rejected}) };
+    let mut body = json!({"success": true});
+    for (name, list) in [("rejected", rejected), ("warnings", warnings)] {
+        if !list.is_empty() {
+            body[name] = list.into();
+        }
+    }
     Ok(json(StatusCode::OK, &body))
 }
 

@@ -102,10 +102,11 @@ impl SegmentApi {
             let key = header_key.map_or_else(|| admit(request.write_key().map(str::to_owned)), Ok)?;
             (key, parse_calls(&request, &mut reservation, self.intake.has_visitors())?)
         };
+        let is_browser = key.browser.is_some();
         // A browser key is public, so its callers must not choose what is sampled.
-        let headers = if key.browser.is_some() { HeaderMap::new() } else { head.headers };
+        let headers = if is_browser { HeaderMap::new() } else { head.headers };
         let span = Span::server("POST /v1/{call}", &headers);
-        response::from_results(&span.trace().scope(self.intake.ingest(key, calls)).await)
+        response::from_results(&span.trace().scope(self.intake.ingest(key, calls)).await, is_browser)
     }
 
     fn admit(

@@ -116,7 +116,7 @@ impl HttpServer {
             .merge(webhooks)
             .merge(callbacks)
             .merge(track::router(tracker, &path))
-            .merge(inbox::router(inboxes, &path, request_max));
+            .merge(inbox::router(inboxes, Arc::clone(&preferences), &path, request_max));
         Self::bind_router(
             address,
             access,

@@ -4,6 +4,7 @@
 //! A change is written to the suppression list for the address that received the link, which does not need the
 //! customer's shard. It also becomes ordinary events of the customer, which apply on all their channels.
 
+mod app;
 mod choices;
 mod opt_in;
 mod sign_up;
@@ -20,6 +21,7 @@ use baton_control::suppression::{BY_LINK, BY_PAGE, SuppressionList};
 use baton_delivery::links::{MessageLinks, UnsubscribeTarget};
 use baton_journey::definitions::Definitions;
 use baton_model::brand::Brand;
+use baton_model::confirmation::Confirmation;
 use baton_model::event::{Event, EventKind};
 use baton_model::profile::{ALL_TOPICS, StatedFact, Subscription};
 use baton_model::reason::ReasonCode;
@@ -28,8 +30,10 @@ use baton_model::text_id::TopicId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
+use baton_ports::inbox::InboxError;
 use baton_ports::preferences::{
-    PendingOptIn, PreferenceChange, PreferenceService, PreferencesError, TopicChoice, TopicPreferences,
+    PendingOptIn, PreferenceChange, PreferenceService, PreferencesError, SignUpSubmission, TopicChoice,
+    TopicPreferences,
 };
 use baton_ports::surveys::SubmissionOutcome;
 use baton_storage::records::images;
@@ -102,6 +106,14 @@ impl PreferenceService for CustomerPreferences {
         change.boxed()
     }
 
+    fn for_app(
+        &self,
+        inbox_key: String,
+        change: Option<PreferenceChange>,
+    ) -> BoxFuture<'_, Result<TopicPreferences, InboxError>> {
+        async move { self.serve_app(&inbox_key, change).await }.boxed()
+    }
+
     fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
         async move {
             let pending = self.pending(&link).await?;
@@ -114,14 +126,14 @@ impl PreferenceService for CustomerPreferences {
         self.record_consent(link, statement).boxed()
     }
 
-    fn sign_up_form(&self, topic: &str) -> Option<TopicChoice> {
+    fn sign_up_form(&self, topic: &str) -> Option<(TopicChoice, Confirmation)> {
         let topic = topic.parse().ok()?;
-        self.journey_of_form(&topic)?;
-        Some(choices::choice(&topic, &TopicStatements::new(), self.definitions.newest().current()))
+        let (_, form) = self.form_of(&topic)?;
+        Some((choices::choice(&topic, &TopicStatements::new(), self.definitions.newest().current()), form))
     }
 
-    fn sign_up(&self, topic: TopicId, email: String) -> BoxFuture<'_, Result<(), PreferencesError>> {
-        async move { self.request_confirmation(&topic, &email).await }.boxed()
+    fn sign_up(&self, submission: SignUpSubmission) -> BoxFuture<'_, Result<(), PreferencesError>> {
+        self.request_confirmation(submission).boxed()
     }
 
     fn image(&self, id: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>> {
@@ -218,7 +230,7 @@ impl CustomerPreferences {
                 in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, StatedFact::new(value, at, source))));
                 return Ok(self.page_choices(target, &known, &in_effect));
             }
-            if !outcomes.contains(&EventOutcome::Duplicate) {
+            if !outcomes.iter().any(|outcome| matches!(outcome, EventOutcome::Duplicate(_))) {
                 sleep(RETRY_WAIT).await;
             } else if rounds == ROUNDS_MAX {
                 return Err(unavailable("the customer's preference changes did not take effect"));
@@ -316,7 +328,8 @@ fn missing_statements(
             Some(link_topic).filter(refused).map(refuse).into_iter().collect()
         }
         PreferenceChange::UnsubscribeFromAll => {
-            let unpublished = Some(link_topic).filter(|topic| !topics.contains_key(*topic));
+            let unpublished =
+                Some(link_topic).filter(|topic| !topics.contains_key(*topic) && topic.as_str() != ALL_TOPICS);
             topics.keys().chain(unpublished).filter(refused).map(refuse).collect()
         }
         PreferenceChange::Choose(chosen) => {

@@ -126,7 +126,7 @@ async fn record(
     };
     match ingest_with_retries(calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
         Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
-        Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
+        Some(EventOutcome::Duplicate(_)) => Ok(SubmissionOutcome::AlreadyRecorded),
         Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),
         _ => Err(InternalCallError { reason: "an answer to a survey has not been accepted yet".to_owned() }),
     }

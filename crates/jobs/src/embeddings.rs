@@ -27,6 +27,10 @@ const TEXTS_PER_REQUEST: usize = 31;
 const RETRY_EVERY: Duration = Duration::from_secs(2);
 const CHECK_EVERY: Duration = Duration::from_mins(1);
 
+/// How long an upload of examples waits in all for an endpoint that answers 429, and how long without `Retry-After`.
+const THROTTLED_MAX: Duration = Duration::from_mins(2);
+const THROTTLED_PAUSE: Duration = Duration::from_secs(1);
+
 /// For how long health mentions that a text was labelled without the endpoint.
 const FALLBACK_SHOWN_FOR: Duration = Duration::from_mins(10);
 
@@ -45,6 +49,15 @@ pub struct DescriptionEmbeddings {
     pub model: ModelIdentity,
     /// The embeddings, by description.
     pub embeddings: BTreeMap<String, Embedding>,
+}
+
+/// The embeddings of texts and of a classifier's descriptions, all from one model.
+#[derive(Default)]
+pub struct TextEmbeddings {
+    /// Those of the descriptions.
+    pub described: Arc<DescriptionEmbeddings>,
+    /// Those of the texts, in their order.
+    pub embeddings: Vec<Embedding>,
 }
 
 /// Why texts are labelled by their words instead.
@@ -93,39 +106,79 @@ impl EmbeddingsEndpoint {
         self.client.is_ok()
     }
 
-    /// Like [`Self::embed`], but within the deadline of events that arrived at `since`.
+    /// Embeds as many of the texts, from the first, as the deadline of events that arrived at `since` allows. If that
+    /// is not all, it also returns why.
     pub async fn embed_within_deadline(
         &self,
         texts: &[&str],
         descriptions: &LabelDescriptions,
         since: Instant,
-    ) -> Result<(Arc<DescriptionEmbeddings>, Vec<Embedding>), EmbeddingsUnavailableError> {
+    ) -> (TextEmbeddings, Option<EmbeddingsUnavailableError>) {
+        let mut finished = TextEmbeddings::default();
         let outage = lock(&self.state).outage.clone();
         let result = match outage {
             Some(outage) => Err(outage),
-            None => timeout_at(since + self.deadline, self.embed(texts, descriptions))
+            None => timeout_at(since + self.deadline, self.embed_more(texts, descriptions, &mut finished))
                 .await
                 .unwrap_or(Err(EmbeddingsUnavailableError::Slow(self.deadline))),
         };
-        result.inspect_err(|error| {
+        if let Err(error) = &result {
             let mut state = lock(&self.state);
             state.last_fallback = Some((Instant::now(), error.clone()));
             // An error status or a slow batch may be specific to these texts, so the next background check decides
             // whether there is an outage.
-            if texts.len() == 1 && !matches!(error, EmbeddingsUnavailableError::Failed(EmbeddingsError::Status(_))) {
+            let has_status = matches!(
+                error,
+                EmbeddingsUnavailableError::Failed(EmbeddingsError::Status(_) | EmbeddingsError::Throttled(_))
+            );
+            if texts.len() == 1 && !has_status {
                 state.outage = Some(error.clone());
             }
-        })
+        }
+        (finished, result.err())
     }
 
-    /// The embeddings of the descriptions and of the texts, all from one model.
+    /// Embeds all of the texts, and waits while the endpoint limits the rate.
     pub async fn embed(
         &self,
         texts: &[&str],
         descriptions: &LabelDescriptions,
-    ) -> Result<(Arc<DescriptionEmbeddings>, Vec<Embedding>), EmbeddingsUnavailableError> {
-        let (model, embeddings) = self.request(texts).await?;
-        Ok((self.embed_descriptions(model, descriptions.texts().map(String::as_str).collect()).await?, embeddings))
+    ) -> Result<TextEmbeddings, EmbeddingsUnavailableError> {
+        let mut finished = TextEmbeddings::default();
+        let mut waited = Duration::ZERO;
+        loop {
+            match self.embed_more(texts, descriptions, &mut finished).await {
+                Err(error @ EmbeddingsUnavailableError::Failed(EmbeddingsError::Throttled(after))) => {
+                    let pause = after.unwrap_or_default().max(THROTTLED_PAUSE);
+                    waited = waited.saturating_add(pause);
+                    if waited > THROTTLED_MAX {
+                        return Err(error);
+                    }
+                    sleep(pause).await;
+                }
+                result => return result.map(|()| finished),
+            }
+        }
+    }
+
+    /// Adds the texts that `finished` lacks, one request after the other.
+    async fn embed_more(
+        &self,
+        texts: &[&str],
+        descriptions: &LabelDescriptions,
+        finished: &mut TextEmbeddings,
+    ) -> Result<(), EmbeddingsUnavailableError> {
+        for some in texts[finished.embeddings.len()..].chunks(TEXTS_PER_REQUEST) {
+            let (model, embeddings) = self.request(some).await?;
+            if finished.embeddings.is_empty() {
+                let described = descriptions.texts().map(String::as_str).collect();
+                finished.described = self.embed_descriptions(model, described).await?;
+            } else {
+                check_model(&finished.described.model, &model)?;
+            }
+            finished.embeddings.extend(embeddings);
+        }
+        Ok(())
     }
 
     /// Returns the warnings about the endpoint for the cluster's health report.

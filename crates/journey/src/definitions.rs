@@ -13,7 +13,9 @@ use baton_model::text_id::{
     CatalogId, ClassifierId, FitId, JourneyId, MeasureId, RecommenderId, ScoreId, SegmentId, SourceId, SyncId,
     TemplateId, TopicId,
 };
+use baton_model::value::Value;
 use baton_rules::EventSelectors;
+use jiff::tz::TimeZone;
 
 use crate::affected_customers::AffectedCustomers;
 use crate::broadcast::BroadcastIntervention;
@@ -112,6 +114,16 @@ impl JourneyDeletions {
 }
 
 impl Definitions {
+    /// Returns the fields `timezone` and `language` of the template variable `message`, for a template's default
+    /// content.
+    pub fn locale_fields(&self, zone: &TimeZone) -> [(String, Value); 2] {
+        let language = self.brand.language.as_ref().map_or_else(|| "en".to_owned(), ToString::to_string);
+        [
+            ("language".to_owned(), Value::String(language)),
+            ("timezone".to_owned(), Value::String(baton_model::time::zone_name(zone).into_owned())),
+        ]
+    }
+
     /// Returns the source with that id, ready to map payloads to events.
     pub fn event_source(&self, id: &str) -> Option<Arc<baton_source::Source>> {
         let source = self.event_sources.get(id)?;

@@ -50,10 +50,10 @@ impl DependencyIndex {
             index.segments.push(rule.reads());
         }
         for journey in journeys {
-            for name in &journey.sensitive {
-                index.sensitive.entry(journey.entry.on.clone()).or_default().insert(name.clone());
+            for trigger in journey.entry.triggers().filter(|_| !journey.sensitive.is_empty()) {
+                index.sensitive.entry(trigger).or_default().extend(journey.sensitive.iter().cloned());
             }
-            if let EntryTrigger::Event(name) = &journey.entry.on {
+            for name in &journey.entry.events {
                 let TriggeredJourneys { by_property, others } = index.by_event.entry(name.clone()).or_default();
                 let list = match journey.entry.filter.as_ref().and_then(Rule::required_property) {
                     Some((path, text)) => {

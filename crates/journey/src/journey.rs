@@ -104,6 +104,28 @@ impl Journey {
         fields
     }
 
+    /// Whether each event gets an enrolment of its own, although the entry has no key. Such an enrolment lasts only
+    /// until its messages are sent, so refusing a second event in that time would lose receipts at random.
+    pub fn runs_for_each_event(&self) -> bool {
+        self.category == Category::Transactional
+            && self.entry.is_keyless_event()
+            && self.reentry.is_default
+            && !self.steps.iter().any(|step| step.kind.is_wait())
+    }
+
+    /// The events that its exits look for.
+    pub fn exit_events(&self) -> impl Iterator<Item = &EventPattern> {
+        self.exits.iter().filter_map(|exit| match &exit.trigger {
+            ExitTrigger::Event(pattern) => Some(pattern),
+            ExitTrigger::When(_) => None,
+        })
+    }
+
+    /// Whether it has a `digest` step.
+    pub fn has_digest(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.kind, StepKind::Digest(_)))
+    }
+
     /// Whether it has a message step.
     pub fn has_message_step(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.kind, StepKind::Message(_)))
@@ -187,14 +209,17 @@ pub enum EntryTrigger {
 /// The trigger and conditions that enrol a customer in a journey.
 #[derive(Debug, Clone)]
 pub struct JourneyEntry {
-    /// The trigger.
+    /// The trigger, or the first of several events.
     pub on: EntryTrigger,
+    /// All events that trigger it. Empty for other kinds of trigger.
+    pub events: Vec<EventName>,
     /// A rule that must be true for the trigger to count.
     pub filter: Option<Rule>,
     /// The part of the filter that reads only the event. An event that fails it leaves no record.
     pub event_filter: Option<Rule>,
     /// Computes the correlation key, which distinguishes a customer's enrolments, from the event. Without it, a
-    /// customer has at most one active enrolment.
+    /// customer has at most one active enrolment, unless the journey
+    /// [runs for each event](Journey::runs_for_each_event).
     pub key: Option<Expression>,
     /// The schedule, for [`EntryTrigger::Scheduled`].
     pub schedule: Option<EntrySchedule>,
@@ -203,6 +228,16 @@ pub struct JourneyEntry {
 }
 
 impl JourneyEntry {
+    /// Whether events trigger it, and no key distinguishes them.
+    pub(crate) fn is_keyless_event(&self) -> bool {
+        self.key.is_none() && matches!(self.on, EntryTrigger::Event(_) | EntryTrigger::Started(_))
+    }
+
+    /// Returns each of its triggers.
+    pub fn triggers(&self) -> impl Iterator<Item = EntryTrigger> {
+        std::iter::once(self.on.clone()).chain(self.events.iter().skip(1).cloned().map(EntryTrigger::Event))
+    }
+
     /// Returns the per-customer date at which customers enter, if the schedule uses one.
     pub fn customer_date(&self) -> Option<&DueDate> {
         match &self.schedule.as_ref()?.kind {
@@ -275,6 +310,8 @@ pub struct ReentryRules {
     pub max_concurrent: Option<u32>,
     /// What a trigger does while an enrolment with the same key is active.
     pub on_duplicate_key: OnDuplicateKey,
+    /// Whether the document has no `reentry`.
+    pub is_default: bool,
 }
 
 /// Whether a customer can enter a journey again.

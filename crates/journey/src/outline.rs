@@ -22,7 +22,9 @@ impl Journey {
     /// Describes the entry trigger in a few words.
     pub fn describe_entry(&self) -> String {
         match (&self.entry.on, self.entry.schedule.as_ref().map(|schedule| &schedule.kind)) {
-            (EntryTrigger::Event(name), _) => name.to_string(),
+            (EntryTrigger::Event(_), _) => {
+                self.entry.events.iter().map(ToString::to_string).collect::<Vec<_>>().join(" or ")
+            }
             (EntryTrigger::Started(_), _) => "Started through the API".to_owned(),
             (EntryTrigger::Scheduled, Some(ScheduleKind::CustomerDate(_))) => "A customer-specific date".to_owned(),
             (EntryTrigger::Scheduled, Some(ScheduleKind::Once(_))) => "A broadcast".to_owned(),

@@ -39,6 +39,7 @@ mod goal;
 pub(crate) mod graph;
 mod journey;
 mod links;
+mod lost_messages;
 mod measures;
 mod migrations;
 mod models;
@@ -255,7 +256,9 @@ fn compile_journeys(
 fn by_entry(journeys: &[Arc<Journey>]) -> BTreeMap<EntryTrigger, Vec<Arc<Journey>>> {
     let mut by_entry: BTreeMap<EntryTrigger, Vec<Arc<Journey>>> = BTreeMap::new();
     for journey in journeys {
-        by_entry.entry(journey.entry.on.clone()).or_default().push(Arc::clone(journey));
+        for trigger in journey.entry.triggers() {
+            by_entry.entry(trigger).or_default().push(Arc::clone(journey));
+        }
     }
     for entered in by_entry.values_mut() {
         entered.sort_by_key(|journey| (std::cmp::Reverse(journey.priority), journey.id.clone()));

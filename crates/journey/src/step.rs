@@ -118,6 +118,11 @@ pub enum StepKind {
 }
 
 impl StepKind {
+    /// Whether the step waits for a time, an event or a person.
+    pub fn is_wait(&self) -> bool {
+        matches!(self, Self::Delay(_) | Self::TimeWindow(_) | Self::WaitFor(_) | Self::Digest(_) | Self::Approval(_))
+    }
+
     /// Returns the key that selects this type of step in a document.
     pub fn name(&self) -> &'static str {
         match self {

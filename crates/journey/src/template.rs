@@ -18,6 +18,9 @@ use baton_model::value::Value;
 /// The most parameters of a provider template, each of which is rendered separately. Providers approve far fewer.
 pub(crate) const PARAMETERS_MAX: usize = 100;
 
+/// The most buttons that `WhatsApp` allows a template.
+pub(crate) const BUTTONS_MAX: u32 = 10;
+
 /// One template. Its clones share their contents.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Template {
@@ -98,6 +101,35 @@ pub struct ProviderTemplateDocument {
     #[serde(default)]
     #[schemars(length(max = PARAMETERS_MAX))]
     pub parameters: Vec<String>,
+    /// The URL of the image, if the template's header has one. It is written in Liquid.
+    #[serde(default)]
+    pub image: Option<String>,
+    /// The link buttons whose URL ends with a placeholder.
+    #[serde(default)]
+    #[schemars(length(max = BUTTONS_MAX))]
+    pub links: Vec<LinkButtonDocument>,
+}
+
+/// A link button of a provider template.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "LinkButton")]
+pub struct LinkButtonDocument {
+    /// The position among all of the template's buttons, from 1.
+    #[schemars(range(min = 1, max = BUTTONS_MAX))]
+    pub button: u32,
+    /// What follows the approved part of the URL. It is written in Liquid.
+    pub suffix: String,
+}
+
+impl ProviderTemplateDocument {
+    /// Returns the field and the Liquid of each value: the parameters, the image, and then the links.
+    pub fn values(&self) -> impl Iterator<Item = (String, &str)> {
+        let parameters = self.parameters.iter().enumerate().map(|(at, text)| (format!("parameters[{at}]"), text));
+        let links = self.links.iter().enumerate().map(|(at, link)| (format!("links[{at}].suffix"), &link.suffix));
+        let image = self.image.iter().map(|url| ("image".to_owned(), url));
+        parameters.chain(image).chain(links).map(|(field, text)| (format!("held.{field}"), text.as_str()))
+    }
 }
 
 /// The content of a template in one language.

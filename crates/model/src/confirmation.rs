@@ -1,5 +1,6 @@
 //! Double opt-in: a consent that counts only after the recipient of a message has confirmed it.
 
+use crate::suppression::SUPPRESSIBLE_KINDS;
 use crate::taxonomy::ChannelKind;
 use crate::text_id::{PurposeId, TopicId};
 
@@ -9,6 +10,9 @@ pub const CONFIRMATION_ID_PREFIX: &str = "double opt-in by ";
 
 /// The prefix of the id of a pending sign-up, which is stored like a customer but has no address in its profile.
 pub const SIGN_UP_PREFIX: &str = "baton-sign-up:";
+
+/// The prefix of the `message_id` of the events that give a confirmed subscriber their traits.
+pub const SIGN_UP_ID_PREFIX: &str = "sign-up ";
 
 /// How long a pending sign-up is kept, which is a day longer than its link works.
 pub const SIGN_UP_DAYS: u32 = 8;
@@ -26,6 +30,12 @@ pub struct Confirmation {
     /// was entered. Requires `topic`, an email channel and `entry: {api: true}`.
     #[serde(default)]
     pub form: bool,
+    /// If `true`, the form also asks for a first name. It becomes the trait `first_name` of a subscriber who has none.
+    #[serde(default)]
+    pub ask_name: bool,
+    /// The URL of the page that follows the form, in place of Baton's request to check the inbox.
+    #[serde(default)]
+    pub redirect: Option<String>,
 }
 
 /// Returns the trait whose address a confirmation on this channel type verifies; `None` if the type does not support
@@ -35,5 +45,27 @@ pub fn proven_trait(kind: ChannelKind) -> Option<&'static str> {
         ChannelKind::Email => Some("email"),
         ChannelKind::Sms | ChannelKind::Whatsapp => Some("phone"),
         _ => None,
+    }
+}
+
+/// Returns the type of channel of a double opt-in, given the source of its statement.
+pub fn confirmed_on(source: &str) -> Option<ChannelKind> {
+    let rest = source.strip_prefix(CONFIRMATION_ID_PREFIX)?;
+    SUPPRESSIBLE_KINDS.into_iter().find(|kind| rest.starts_with(kind.name()))
+}
+
+/// Whether an opt-in from this source is about a type of channel. A double opt-in is only about its own.
+pub fn covers_channel(source: &str, kind: ChannelKind) -> bool {
+    confirmed_on(source).is_none_or(|confirmed| confirmed == kind.suppression_kind())
+}
+
+/// Normalises the spellings that usually reach one inbox: `ada+news@` becomes `ada@`. Gmail also ignores dots.
+pub fn normalise_mailbox(email: &str) -> String {
+    let (local, domain) = email.rsplit_once('@').unwrap_or((email, ""));
+    let local = local.split('+').next().unwrap_or_default();
+    if matches!(domain, "gmail.com" | "googlemail.com") {
+        format!("{}@gmail.com", local.replace('.', ""))
+    } else {
+        format!("{local}@{domain}")
     }
 }

@@ -3,7 +3,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::event::{CLASSIFIERS, MESSAGE_RECEIVED};
+use crate::event::{CLASSIFIERS, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
 use crate::history::StoredEvent;
 use crate::ids::SendId;
 use crate::profile::SendingPause;
@@ -235,10 +235,15 @@ pub fn is_automatic(properties: &EncodedFields) -> bool {
 /// Returns the type of the channel on which a customer has written this event, if it is a message that belongs in their
 /// conversation.
 pub fn channel_type_of(event: &StoredEvent) -> Option<&str> {
-    if event.name.as_str() != MESSAGE_RECEIVED {
+    if event.name.as_str() != MESSAGE_RECEIVED && unverified_sender(event).is_none() {
         return None;
     }
     Some(event.properties.text("type").unwrap_or("chat")).filter(|kind| CHANNEL_TYPES.contains(kind))
+}
+
+/// Returns the address from which a received message came, if that is not the customer's.
+pub fn unverified_sender(event: &StoredEvent) -> Option<&str> {
+    (event.name.as_str() == UNVERIFIED_MESSAGE_RECEIVED).then(|| event.properties.text("from")).flatten()
 }
 
 /// Returns the labels that all classifiers have given an event.

@@ -10,9 +10,16 @@ use crate::value::{EncodedFields, Fields, weight};
 /// The event that Baton adds when a provider reports a customer's reply.
 pub const MESSAGE_RECEIVED: &str = "Message Received";
 
+/// The name of the event for an email that answers a customer's message from an address that is not theirs. It has its
+/// own name, so that no rule takes it for the customer's own words.
+pub const UNVERIFIED_MESSAGE_RECEIVED: &str = "Unverified Message Received";
+
 /// The context field that marks an event as imported. If such an event has no timestamp, neither it nor the journeys
 /// that it starts can reverse an opt-out.
 pub const IMPORTED: &str = "imported";
+
+/// The field of the context that marks an event which was sent to a list or a group, and not to the customer's id.
+pub const FAN_OUT: &str = "fan_out";
 
 /// The field of the context that marks a change by a support agent.
 pub const SUPPORT: &str = "support";
@@ -96,6 +103,9 @@ pub struct EventWarning {
 impl EventWarning {
     /// The reason of [`Self::opt_out_kept`].
     pub const OPT_OUT_KEPT: &str = "opt_out_kept";
+
+    /// The reason for a duplicate whose name or properties differ from those of the original.
+    pub const ID_REUSED: &str = "id_reused";
 
     /// Returns the warning about an opt-in that did not reverse an opt-out.
     pub fn opt_out_kept() -> Self {

@@ -1,5 +1,8 @@
 //! The links of a message that lead to a form on the HTTP port that is open to the internet.
 
+/// A hidden input of the sign-up form, which only programs fill in.
+pub const SIGN_UP_HONEYPOT: &str = "leave_empty";
+
 /// What the form behind a link records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FormLink {

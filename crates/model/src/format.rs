@@ -16,7 +16,7 @@ impl DataFormat {
     /// The oldest format that this release can write.
     pub const OLDEST: Self = Self(1);
     /// The newest format that this release can read.
-    pub const NEWEST: Self = Self(9);
+    pub const NEWEST: Self = Self(10);
     /// Snapshot rows are transferred compressed.
     pub const COMPRESSED_SNAPSHOTS: Self = Self(2);
     /// Customer rows store finished sends in a [compact encoding](crate::sends::EndedSends), in a third of the bytes.
@@ -177,6 +177,28 @@ impl DataFormat {
     pub const CONTACT_IMPORTS: Self = Self(9);
     /// There are emails from blocks, uploaded images, sign-up forms and display names.
     pub const BLOCKS: Self = Self(9);
+    /// Inputs store the format under which they were decided, so that a replay applies the rules of that time.
+    pub const INPUT_FORMATS: Self = Self(10);
+    /// An entry can name several events.
+    pub const ENTRY_EVENTS: Self = Self(10);
+    /// Transactional journeys have a reserve above a customer's limits, and without waits they run once for each event.
+    pub const TRANSACTIONAL_RESERVE: Self = Self(10);
+    /// Entries and exits follow the time of their events, and an exit removes only its own item from a digest.
+    pub const EVENT_ORDER: Self = Self(10);
+    /// Templates have the message's time zone and language, and filters that use them.
+    pub const LOCAL_FORMATS: Self = Self(10);
+    /// Shards index lists and groups, one event can go to all their members, and a group event merges its traits.
+    pub const FAN_OUTS: Self = Self(10);
+    /// An inbox key can give access to its customer's preferences.
+    pub const APP_PREFERENCES: Self = Self(10);
+    /// Provisional customers and their merges, erased addresses, and imported consent that can be undone.
+    pub const SUBSCRIBERS: Self = Self(10);
+    /// A short or shortened retention applies to idle customers within days.
+    pub const SCALED_SWEEPS: Self = Self(10);
+    /// Messages from unverified and unknown senders, and the refusal of entries that would answer an autoresponder.
+    pub const RECEIVED_MESSAGES: Self = Self(10);
+    /// The header image and the link buttons of a provider template.
+    pub const TEMPLATE_COMPONENTS: Self = Self(10);
 }
 
 impl fmt::Display for DataFormat {

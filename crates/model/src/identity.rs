@@ -21,8 +21,54 @@ const MERGED_FROM: &str = "merged_from";
 /// The event that Baton adds when a merge is complete.
 pub const CUSTOMER_MERGED: &str = "Customer Merged";
 
+/// The field of the context that marks a signed event from a browser.
+pub const BROWSER_KEY: &str = "browser_key";
+
+/// The field of the context that says how an import of contacts has found the customer: by `id` or by `address`. It
+/// also marks the message of an unknown sender.
+pub const MATCHED_BY: &str = "matched_by";
+
+/// Begins the id of a subscriber whose address cannot be their id, because that is taken or erased.
+pub const SUBSCRIBER_PREFIX: &str = "subscriber-";
+
 /// The ids that faulty code sends for everyone who is not signed in.
 const PLACEHOLDERS: [&str; 8] = ["null", "undefined", "none", "nil", "nan", "anonymous", "guest", "[object object]"];
+
+/// Whose id a customer has, and whether a service vouches for their email address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum IdentityStatus {
+    /// Nothing is recorded, so only the history can tell.
+    #[default]
+    Unknown,
+    /// Baton made the id from an address, and no service has used it.
+    Provisional,
+    /// The id is a service's. The address is missing, or came from elsewhere, such as a browser.
+    Unclaimed,
+    /// A service has stated the address, with `email_verified: false`.
+    Unverified,
+    /// A service has stated the address, and so *claims* it for this id.
+    Claimed,
+    /// Provisional, and known only because the address has written to us. That subscribes to nothing.
+    Sender,
+}
+
+impl IdentityStatus {
+    /// Returns its name in the API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Provisional => "provisional",
+            Self::Unknown | Self::Unclaimed => "unclaimed",
+            Self::Unverified => "unverified",
+            Self::Claimed => "claimed",
+            Self::Sender => "sender",
+        }
+    }
+
+    /// Returns whether Baton made the id from an address, and no service has used it.
+    pub fn is_provisional(self) -> bool {
+        matches!(self, Self::Provisional | Self::Sender)
+    }
+}
 
 /// Whether events merge customers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -37,11 +83,31 @@ pub enum MergeMode {
     Paused,
 }
 
+/// Whether a provisional customer is merged into the customer who claims their address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SubscriberMerging {
+    /// They stay two customers.
+    #[default]
+    Off,
+    /// They become one.
+    On,
+}
+
+impl SubscriberMerging {
+    /// Returns the value of the setting.
+    pub fn name(self) -> &'static str {
+        if self == Self::On { "on" } else { "off" }
+    }
+}
+
 /// The cluster-wide settings for merging.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MergeSettings {
     /// Whether events merge customers.
     pub mode: MergeMode,
+    /// Whether provisional customers are merged.
+    pub subscribers: SubscriberMerging,
     /// Ids that are never merged, in addition to the built-in placeholders.
     pub blocked_ids: Vec<String>,
     /// Merging has never been off, so no visitor was stored under an id without [`VISITOR_PREFIX`].
@@ -49,6 +115,11 @@ pub struct MergeSettings {
 }
 
 impl MergeSettings {
+    /// Returns whether either kind of merging has been turned on.
+    pub fn is_enabled(&self) -> bool {
+        self.mode != MergeMode::Off || self.subscribers == SubscriberMerging::On
+    }
+
     /// Returns whether the id is probably shared by many people. Case and quotes do not matter.
     pub fn is_blocked(&self, id: &CustomerId) -> bool {
         let plain = |id: &str| {
@@ -71,6 +142,12 @@ impl CustomerId {
     /// Returns whether the id is that of an anonymous browser or app, and not of a known person.
     pub fn is_visitor(&self) -> bool {
         self.as_str().starts_with(VISITOR_PREFIX)
+    }
+
+    /// Returns whether the id has the form of those that Baton makes from an address.
+    pub fn may_be_provisional(&self) -> bool {
+        let id = self.as_str();
+        !self.is_visitor() && (id.contains('@') || id.starts_with('+') || id.starts_with(SUBSCRIBER_PREFIX))
     }
 
     /// Returns whether the id is that of a pending sign-up.

@@ -20,6 +20,7 @@ pub mod catch_up;
 pub mod clock_time;
 pub mod confirmation;
 pub mod conversation;
+pub mod customer_set;
 pub mod decision;
 pub mod diagnostic;
 pub mod document_kind;

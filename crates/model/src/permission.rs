@@ -13,10 +13,11 @@ use jiff::Timestamp;
 pub use self::statement::{Preference, PreferenceStatement, StatementBasis};
 pub use self::suppressions::RecipientSuppressions;
 use crate::decision::CheckRecord;
+use crate::identity::IdentityStatus;
 use crate::profile::{Consent, Profile, Subscription};
 use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
-use crate::taxonomy::{Channel, Taxonomy};
+use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::{CustomerId, PurposeId, TopicId};
 
 /// The properties of a message that determine which permissions it needs.
@@ -70,6 +71,10 @@ pub fn may_contact(
             refusal.map_or(Ok(()), Err)
         };
         record_check("suppression_list", ReasonCode::SuppressionList, check_bounces(profile, channel))?;
+        if contact.category != Category::Transactional && has_only_written(profile) {
+            let detail = "the person has only written to us, and has agreed to nothing".to_owned();
+            record_check("consent", ReasonCode::Consent, Err(detail))?;
+        }
         if let Some(purpose) = contact.purpose.as_ref().filter(|_| contact.category == Category::Marketing) {
             record_check("consent", ReasonCode::Consent, check_consent(profile, purpose))?;
         }
@@ -101,9 +106,10 @@ impl ContactIntent {
 
 impl CustomerRecipient<'_> {
     /// Returns when the person subscribed to a topic, or else to all topics, if that can reverse an entry of the
-    /// suppression list. Anyone can type an address into a browser, so a visitor must have confirmed theirs.
-    pub fn subscribed_at(self, topic: Option<&TopicId>) -> Option<Timestamp> {
-        let statement = self.profile.opt_in(topic)?;
+    /// suppression list on this type of channel. Anyone can type an address into a browser, so a visitor must have
+    /// confirmed theirs.
+    pub fn subscribed_at(self, topic: Option<&TopicId>, kind: ChannelKind) -> Option<Timestamp> {
+        let statement = self.profile.opt_in(topic, kind)?;
         let is_identified = !self.id.is_visitor() || statement.confirmed_on().is_some();
         (is_identified && statement.authority.proves_recipient_action()).then_some(statement.at)
     }
@@ -118,6 +124,13 @@ fn check_bounces(profile: &Profile, channel: &Channel) -> CheckResult {
         Some(statement) => Err(format!("`{}`: {} ({})", channel.id, statement.value, statement.source)),
         None => Ok(String::new()),
     }
+}
+
+/// Whether the customer is a stranger who has sent us a message. The defaults of topics are not meant for them.
+fn has_only_written(profile: &Profile) -> bool {
+    profile.identity == IdentityStatus::Sender
+        && profile.consents.values().all(|statement| statement.value != Consent::Granted)
+        && profile.subscriptions.values().all(|statement| statement.value != Subscription::Subscribed)
 }
 
 /// Fails unless the customer has explicitly granted the purpose.
@@ -152,7 +165,7 @@ fn check_subscription(
         // An erasure preserved this opt-out from an entry of the suppression list, so lifting that entry also ends it.
         if *id == channel.kind.all_topics()
             && !suppressions.may_be_lifted_since(opt_out.at)
-            && !profile.opt_in(topic).is_some_and(|opt_in| opt_in.reverses(opt_out))
+            && !profile.opt_in(topic, channel.kind).is_some_and(|opt_in| opt_in.reverses(opt_out))
         {
             return Some(Err(format!("unsubscribed from all topics on `{}`", channel.id)));
         }

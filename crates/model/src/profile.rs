@@ -16,6 +16,7 @@ use jiff::Timestamp;
 use smol_str::SmolStr;
 
 use crate::address::AddressHash;
+use crate::identity::IdentityStatus;
 use crate::permission::StatementBasis;
 use crate::redaction::Masked;
 use crate::small_map::SmallMap;
@@ -41,6 +42,8 @@ pub struct Profile {
     pub restated_addresses: SmallMap<String, Timestamp>,
     /// The addresses that the customer has given up, oldest first.
     pub former_addresses: Vec<FormerAddress>,
+    /// Whether the customer is provisional, or has claimed their email address.
+    pub identity: IdentityStatus,
     /// The last other person who used one of the customer's browsers.
     pub guest: Option<Box<Guest>>,
     /// Which values come from unsigned, and so untrusted, browser events.
@@ -76,6 +79,7 @@ impl fmt::Debug for Profile {
             .field("trait_times", &self.trait_times)
             .field("restated_addresses", &self.restated_addresses)
             .field("former_addresses", &self.former_addresses)
+            .field("identity", &self.identity)
             .field("guest", &self.guest)
             .field("unsigned", &self.unsigned)
             .field("devices", &devices)

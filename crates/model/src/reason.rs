@@ -32,8 +32,9 @@ impl Reason {
     }
 }
 
-/// The policy checks that share the code of another check. Like codes, these names are stored and must not change.
-const SHARED_CODE_CHECKS: [(ReasonCode, &str); 3] = [
+/// The checks that share the code of another check. Like codes, these names are stored and must not change.
+const SHARED_CODE_CHECKS: [(ReasonCode, &str); 4] = [
+    (ReasonCode::TooOld, "superseded"),
     (ReasonCode::SuppressWhile, "require_before"),
     (ReasonCode::MinGap, "spacing"),
     (ReasonCode::FrequencyCap, "charter"),
@@ -151,6 +152,8 @@ reason_codes! {
     MinInterval = "min_interval",
     /// `reentry.max_concurrent` enrolments of this journey are live.
     MaxConcurrent = "max_concurrent",
+    /// The received message that triggers the journey may be an autoresponder's.
+    MailLoop = "mail_loop",
     /// The customer is in the hold-out, the journey's control group.
     Holdout = "holdout",
     /// The customer is in another journey of an `exclusive_group`.
@@ -209,7 +212,7 @@ reason_codes! {
     /// The customer has the maximum number of pending messages.
     PendingSends = "pending_sends",
     // Events.
-    /// The client's timestamp is older than history is kept.
+    /// The client's timestamp is older than history is kept, or the event is too old to enter a journey.
     TooOld = "too_old",
     /// A field of a reserved event is missing or invalid.
     InvalidEvent = "invalid_event",

@@ -27,6 +27,15 @@ pub const LIFTED: &str = "Suppression Lifted";
 /// The property of the [`LIFTED`] event that lists the affected channels.
 pub const LIFTED_CHANNELS: &str = "channels";
 
+/// The `source` of a one-click unsubscribe from an email client.
+pub const BY_LINK: &str = "unsubscribe link";
+
+/// The `source` of a statement that was made on the preference page.
+pub const BY_PAGE: &str = "preference page";
+
+/// The source of an opt-out that a provisional customer has got from another customer.
+pub const BY_OTHER_ID: &str = "another id with this address";
+
 /// How many recent statements per address are remembered to detect redelivery. Providers retry for hours, in which an
 /// address does not get dozens of statements.
 const SEEN_MAX: usize = 32;
@@ -205,8 +214,10 @@ pub struct SuppressionRecord {
     pub entries: Vec<SuppressionEntry>,
     /// Hashes of the most recent statements, oldest first.
     pub seen: Vec<u64>,
-    /// Which entries came from imports, with one element per entry.
+    /// Which entries came from imports, with one element per entry and import.
     pub imports: Vec<ImportedEntry>,
+    /// A customer with this address was erased, so an import does not make a new one from it.
+    pub is_erased: bool,
 }
 
 impl SuppressionRecord {
@@ -281,6 +292,7 @@ impl SuppressionRecord {
     /// Adds the entries of another record of the same address, where they are newer.
     pub fn merge(&mut self, other: Self) {
         self.merge_imports(&other);
+        self.is_erased |= other.is_erased;
         self.address = self.address.take().or(other.address);
         for entry in other.entries {
             self.put(entry);

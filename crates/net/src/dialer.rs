@@ -16,6 +16,7 @@ use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
+pub use tokio_rustls::client::TlsStream;
 use tonic::codegen::Service;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 use tonic::{ConnectError, Status};
@@ -62,7 +63,23 @@ impl TrustedCas {
 
     /// Trusts the CAs of the operating system.
     pub fn from_system() -> Self {
-        let mut roots = RootCertStore::empty();
+        Self::with_system(RootCertStore::empty())
+    }
+
+    /// Trusts the CAs of the operating system, and those in a PEM file.
+    pub fn from_system_and_file(path: &Path) -> Result<Self, TlsError> {
+        Ok(Self::with_system(PemFile::read(path)?.root_store()?))
+    }
+
+    /// Opens a TLS connection for a protocol other than HTTP.
+    pub async fn connect(&self, host: &str, port: u16) -> io::Result<TlsStream<TcpStream>> {
+        let mut config = ClientConfig::clone(&self.0);
+        config.alpn_protocols.clear();
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        TlsConnector::from(Arc::new(config)).connect(name, TcpStream::connect((host, port)).await?).await
+    }
+
+    fn with_system(mut roots: RootCertStore) -> Self {
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         Self::from_roots(roots)
     }

@@ -22,7 +22,7 @@ mod socket;
 pub use ca::{CertificateAuthority, IssueError, IssuedCertificate};
 pub use certificates::{CertificateChain, CertificateFiles, NodeCertificates, PortProtocol, host_of};
 pub use connection::{CheckedConnection, ConnectionOrigin, ConnectionVerdict};
-pub use dialer::{Dialer, PeerTls, TrustedCas, was_not_sent};
+pub use dialer::{Dialer, PeerTls, TlsStream, TrustedCas, was_not_sent};
 pub use listener::{IncomingConnections, ListenerConfig};
 pub use pem::TlsError;
 pub use socket::listen_on_socket;

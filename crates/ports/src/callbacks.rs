@@ -13,6 +13,9 @@ pub trait CallbackReferences: Send + Sync {
     /// cluster has a key for references.
     fn reference(&self, customer: &CustomerId, send: SendId) -> Option<String>;
 
+    /// Returns a reference that fits into the local part of an email address. It identifies only the send.
+    fn short_reference(&self, send: SendId) -> Option<String>;
+
     /// Returns the URL for a provider's reports about the referenced message, or `None` if the cluster has no public
     /// URL.
     fn callback_url(&self, provider: &str, reference: &str) -> Option<String>;
@@ -39,7 +42,7 @@ pub struct CallbackRequest {
     pub headers: std::collections::BTreeMap<String, String>,
     /// The password of basic authentication, or a bearer token.
     pub password: Option<String>,
-    /// The decompressed body. A multipart body is converted to a form, without its files.
+    /// The decompressed body. A multipart body is converted to a form, with only the names of its files.
     pub body: Bytes,
 }
 

@@ -22,7 +22,7 @@ use baton_model::redaction::Masked;
 use baton_model::selection::FieldSelection;
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
-use baton_model::text_id::{ChannelId, CustomerId, TemplateId};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Fields;
 use bytes::Bytes;
@@ -92,6 +92,8 @@ pub struct DeliveryAttempt {
     pub attempt: u32,
     /// The recipient.
     pub customer_id: CustomerId,
+    /// The journey that sends it, if any.
+    pub journey: Option<JourneyId>,
     /// The channel it goes out on.
     pub channel: ChannelId,
     /// The message's category. Transactional messages go first when a provider is at capacity.
@@ -182,7 +184,7 @@ pub struct ShortMessage {
 }
 
 /// A template that is stored at a provider and approved by it.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct HostedTemplate {
     /// The provider's name for the template.
     pub name: String,
@@ -190,6 +192,10 @@ pub struct HostedTemplate {
     pub language: String,
     /// The values of the placeholders, in order.
     pub parameters: Vec<String>,
+    /// The URL of the header's image.
+    pub image: Option<String>,
+    /// What follows the approved URL of each link button, by the button's position from 1.
+    pub links: Vec<(u32, String)>,
 }
 
 /// Omits the parameters, which are personal data.

@@ -45,8 +45,8 @@ pub struct IngestEvent {
 pub enum EventOutcome {
     /// The decision about the event is durable and applied.
     Accepted(EventAcceptance),
-    /// The event was accepted earlier, and has no further effect.
-    Duplicate,
+    /// The event was accepted earlier, and has no further effect. It has a warning if it differs from the original.
+    Duplicate(Option<EventWarning>),
     /// The event is rejected permanently.
     Rejected {
         /// Why it is rejected.
@@ -63,6 +63,17 @@ pub enum EventOutcome {
     },
     /// The event may have been accepted. Send it again with the same message id, which prevents duplicates.
     Unknown,
+}
+
+impl EventOutcome {
+    /// Returns the warnings for the event's sender.
+    pub fn warnings(&self) -> &[EventWarning] {
+        match self {
+            Self::Accepted(acceptance) => &acceptance.warnings,
+            Self::Duplicate(warning) => warning.as_slice(),
+            Self::Rejected { .. } | Self::Retry { .. } | Self::Unknown => &[],
+        }
+    }
 }
 
 /// The details of an accepted event.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::brand::{Brand, TopicTranslation};
+use baton_model::confirmation::Confirmation;
 use baton_model::form_link::FormLink;
 use baton_model::ids::SendId;
 use baton_model::language::Language;
@@ -15,6 +16,7 @@ use baton_model::text_id::{CustomerId, TopicId};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
+use crate::inbox::InboxError;
 use crate::surveys::SubmissionOutcome;
 
 /// Creates the unsubscribe and form links in messages.
@@ -55,17 +57,24 @@ pub trait PreferenceService: Send + Sync {
         change: PreferenceChange,
     ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>>;
 
+    /// Reads or changes the subscriptions of the customer to whom an inbox key belongs.
+    fn for_app(
+        &self,
+        inbox_key: String,
+        change: Option<PreferenceChange>,
+    ) -> BoxFuture<'_, Result<TopicPreferences, InboxError>>;
+
     /// Returns the consent that a confirmation link requests, or `None` if the link has expired. Records nothing.
     fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>>;
 
     /// Records the consent of a confirmation link, with the `statement` that its page shows.
     fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>>;
 
-    /// Returns the topic if it has a sign-up form.
-    fn sign_up_form(&self, topic: &str) -> Option<TopicChoice>;
+    /// Returns the topic and the settings of its sign-up form, if it has one.
+    fn sign_up_form(&self, topic: &str) -> Option<(TopicChoice, Confirmation)>;
 
     /// Asks the owner of a valid email address to confirm a subscription. The result does not depend on the address.
-    fn sign_up(&self, topic: TopicId, email: String) -> BoxFuture<'_, Result<(), PreferencesError>>;
+    fn sign_up(&self, submission: SignUpSubmission) -> BoxFuture<'_, Result<(), PreferencesError>>;
 
     /// Returns the content of an uploaded image.
     fn image(&self, id: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>>;
@@ -90,6 +99,18 @@ pub struct PendingOptIn {
     pub recipient: LinkRecipient,
     /// The topic that they also subscribe to.
     pub topic: Option<TopicChoice>,
+}
+
+/// What a visitor has entered in a sign-up form.
+pub struct SignUpSubmission {
+    /// The form's topic.
+    pub topic: TopicId,
+    /// A valid email address.
+    pub email: String,
+    /// Their first name, which may be empty.
+    pub first_name: String,
+    /// Their IP address, or their network for IPv6. It is used only to limit their rate.
+    pub visitor: Option<std::net::IpAddr>,
 }
 
 /// A change that a customer makes to their subscriptions.
@@ -136,6 +157,17 @@ pub struct TopicChoice {
     pub languages: BTreeMap<Language, TopicTranslation>,
     /// The subscription per type of channel, if the topic offers that choice.
     pub channels: Vec<ChannelChoice>,
+}
+
+impl TopicChoice {
+    /// Returns its name and description in a language, or else the default ones.
+    pub fn texts(&self, language: Option<&Language>) -> (&str, &str) {
+        let language = language.and_then(|wanted| wanted.nearest(|language| self.languages.contains_key(language)));
+        match language.map(|language| &self.languages[&language]) {
+            Some(translated) => (&translated.name, translated.description.as_deref().unwrap_or_default()),
+            None => (&self.name, &self.description),
+        }
+    }
 }
 
 /// A topic on one type of channel.

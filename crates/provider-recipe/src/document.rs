@@ -121,14 +121,22 @@ pub(crate) struct ReportRuleDocument {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RepliesDocument {
-    pub each: Option<String>,
+    pub each: Option<OneOrMany<String>>,
     pub when: Option<String>,
-    pub from: String,
+    /// A whole email, as text or in base64. If it has a value, the fields below are not read.
+    pub raw: Option<String>,
+    /// The URL of the content, if the webhook lacks it.
+    pub fetch: Option<String>,
+    pub from: Option<String>,
     pub id: Option<String>,
     /// Expressions for the text. The first that has a value applies.
     pub text: Option<OneOrMany<String>>,
+    /// The HTML, which is read if there is no text.
+    pub html: Option<String>,
+    /// The names of the files, as a list or one on each line.
+    pub attachments: Option<String>,
     pub subject: Option<String>,
-    pub payload: Option<String>,
+    pub payload: Option<OneOrMany<String>>,
     pub email_id: Option<String>,
     pub at: Option<String>,
     /// A condition that is true if the provider has replied to the keyword itself.

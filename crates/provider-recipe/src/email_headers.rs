@@ -1,5 +1,6 @@
 //! Reads the headers of a received email, in the forms in which providers pass them on.
 
+use baton_mail::marks_automatic;
 use baton_model::value::Value;
 
 /// Whether the value of `automatic` marks a reply as automatic. It is a boolean, or headers: those of RFC 3834 count,
@@ -40,16 +41,4 @@ fn pair(header: &Value) -> Option<(&str, &str)> {
     }
     let field = |names: [&'static str; 2]| names.into_iter().find_map(|name| header.at([name])?.as_str());
     field(["Name", "name"]).zip(field(["Value", "value"]))
-}
-
-/// Whether a header marks an email as automatic. `Precedence: list` does not, because mailing lists add it to emails
-/// that people wrote.
-fn marks_automatic(name: &str, text: &str) -> bool {
-    let word = text.split([';', '(']).next().unwrap_or_default().trim().to_ascii_lowercase();
-    match name.to_ascii_lowercase().as_str() {
-        "auto-submitted" | "x-autoreply" | "x-autorespond" | "x-autoresponder" => !matches!(&*word, "no" | "false"),
-        "precedence" | "x-precedence" => matches!(&*word, "auto_reply" | "bulk" | "junk"),
-        "return-path" => word == "<>",
-        _ => false,
-    }
 }

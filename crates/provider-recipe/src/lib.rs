@@ -10,6 +10,7 @@
 //! message  ──ProviderAccount::request───────▶ HttpRequest
 //! response ──ProviderAccount::verdict───────▶ ResponseVerdict
 //! webhook  ──ProviderAccount::parse_webhook─▶ reports, replies
+//! email    ──WebhookReport::add_email───────▶ reports, replies
 //! ```
 //!
 //! This crate is pure: it must not perform I/O or read a clock. `baton-providers` authenticates and sends the requests.
@@ -19,6 +20,7 @@ mod auth;
 mod built_in;
 mod compile;
 mod document;
+mod email;
 mod email_headers;
 mod expression;
 mod keyword;
@@ -27,6 +29,7 @@ mod reply;
 mod request;
 mod responses;
 mod template;
+mod unmatched;
 mod variables;
 mod verify;
 mod webhook_report;
@@ -36,9 +39,10 @@ pub use auth::RecipeAuth;
 pub use built_in::built_in;
 pub use keyword::ReplyKeyword;
 pub use recipe::{ListRecipe, Recipe};
-pub use reply::InboundReply;
+pub use reply::{InboundReply, bare_address};
 pub use request::HttpRequest;
 pub use responses::{HttpResponse, ResponseClass, ResponseVerdict};
+pub use unmatched::UnmatchedReason;
 pub use variables::variables;
 pub use verify::{ProviderWebhook, VerificationError};
 pub use webhook_report::{ProviderStatusReport, ReportedMessageRef, WebhookReport};

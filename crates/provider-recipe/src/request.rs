@@ -76,7 +76,7 @@ impl RequestTemplate {
 }
 
 /// Percent-encodes a value. Returns `None` for `.` and `..`, which change the path however they are escaped.
-fn escape_for_url(text: &str) -> Option<Cow<'_, str>> {
+pub(crate) fn escape_for_url(text: &str) -> Option<Cow<'_, str>> {
     (!matches!(text, "." | "..")).then(|| utf8_percent_encode(text, ESCAPED).into())
 }
 

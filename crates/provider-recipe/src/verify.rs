@@ -124,11 +124,7 @@ impl VerificationMethod {
                 .verify(webhook.signed, &[secret], now)
                 .map(|()| WebhookTrust::Provider)
                 .map_err(|error| error.to_string()),
-            Self::Password => {
-                // A proxy may add an `Authorization` header of its own.
-                let given = [webhook.password.map(str::to_owned), webhook.parameter("password")];
-                unless(given.iter().flatten().any(|given| timing_safe_eq(given, secret)), "the password")
-            }
+            Self::Password => unless(webhook.has_password(secret), "the password"),
             Self::Callback => unless(webhook.reference.is_some(), "the token at the end of the callback URL")
                 .map(|_| WebhookTrust::OneMessage),
         }
@@ -189,6 +185,13 @@ impl ProviderAccount {
 }
 
 impl ProviderWebhook<'_> {
+    /// Whether the request has this password, in its `Authorization` header or its query.
+    pub fn has_password(&self, secret: &str) -> bool {
+        // A proxy may add an `Authorization` header of its own.
+        let given = [self.password.map(str::to_owned), self.parameter("password")];
+        given.iter().flatten().any(|given| timing_safe_eq(given, secret))
+    }
+
     /// Parses the body as JSON or as a form, and falls back to the query parameters.
     pub(crate) fn body(&self) -> Result<Value, String> {
         if self.signed.body.is_empty() {

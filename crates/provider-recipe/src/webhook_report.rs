@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use baton_mail::EmailReport;
 use baton_model::send::MessageStatus;
 use baton_model::tracking::ReportOrigin;
 use baton_model::value::Value;
@@ -15,6 +16,7 @@ use crate::document::WebhookResponseDocument;
 use crate::expression::RecipeExpression;
 use crate::recipe::Recipe;
 use crate::reply::{InboundReply, ReplyMapping};
+use crate::unmatched::UnmatchedReason;
 use crate::verify::{ProviderWebhook, VerificationError, VerificationMethod, WebhookTrust};
 
 /// The parsed contents of one webhook request.
@@ -22,12 +24,12 @@ use crate::verify::{ProviderWebhook, VerificationError, VerificationMethod, Webh
 pub struct WebhookReport {
     /// The delivery reports, in request order.
     pub reports: Vec<ProviderStatusReport>,
+    /// The bounces and complaints that arrived as emails.
+    pub email_reports: Vec<EmailReport>,
     /// The replies, in request order.
     pub replies: Vec<InboundReply>,
-    /// The number of items that match no rule of the recipe, or identify none of our messages.
-    pub ignored: usize,
-    /// How many replies have a text but no sender address. They reach no customer, even if they are an opt-out.
-    pub without_sender: usize,
+    /// For each of the other items, why it has no effect.
+    pub unmatched: Vec<UnmatchedReason>,
     /// A URL that an operator must open before the provider sends more webhooks.
     pub subscribe_url: Option<String>,
 }
@@ -156,24 +158,36 @@ impl WebhookMapping {
         let headers = Value::Map(headers.collect());
         let reference = webhook.reference.map_or(Value::Null, Value::from);
         let mut parsed = WebhookReport::default();
+        let is_trusted = trust == WebhookTrust::Provider;
+        let replies = self.replies.as_ref().filter(|_| is_trusted);
+        let has_own_replies = replies.is_some_and(|it| it.add_all([&body, &headers, &reference], &mut parsed));
+        // Without an `each` of its own, `replies` reads the body, and if that is no reply, the items of `outcomes`. The
+        // body comes first because some providers wrap their reports but not their replies.
+        let inherited = replies.filter(|it| it.each.is_empty() && !has_own_replies && !self.each.0.is_empty());
+        let is_reply_path = replies.is_some_and(|it| it.paths().contains(&self.each));
         for item in self.each.items(&body) {
             let values = [&body, &headers, &reference, &*item];
-            let report = self.matching_rule(&values).and_then(|rule| rule.report(&values, &self.origin));
-            match (report, webhook.reference.filter(|_| trust == WebhookTrust::OneMessage)) {
-                (Some(report), Some(only)) => {
-                    parsed.reports.push(ProviderStatusReport {
-                        message: ReportedMessageRef::Reference(only.to_owned()),
-                        ..report
-                    });
+            let rule = self.matching_rule(&values);
+            // Reports often have a `from` too.
+            let is_reply =
+                inherited.is_some_and(|it| it.selects(&values, rule.is_none()) && it.add(values, &mut parsed));
+            match (rule.map(|rule| rule.report(&values, &self.origin)), webhook.reference.filter(|_| !is_trusted)) {
+                (Some(Some(report)), Some(only)) => {
+                    let message = ReportedMessageRef::Reference(only.to_owned());
+                    parsed.reports.push(ProviderStatusReport { message, ..report });
                 }
-                (Some(report), None) => parsed.reports.push(report),
-                (None, _) => parsed.ignored += 1,
+                (Some(Some(report)), None) => parsed.reports.push(report),
+                _ if is_reply || (is_reply_path && has_own_replies) => {}
+                (Some(None), _) => parsed.unmatched.push(UnmatchedReason::UnknownMessage),
+                (None, _) => parsed.unmatched.push(UnmatchedReason::NoRule),
             }
         }
-        if trust == WebhookTrust::Provider {
-            self.add_replies([&body, &headers, &reference], &mut parsed);
+        if is_trusted {
             parsed.subscribe_url =
                 self.subscribe_url.as_ref().and_then(|url| url.text(&[&body, &headers, &reference, &body]));
+        }
+        if parsed == WebhookReport::default() {
+            parsed.unmatched.push(UnmatchedReason::NoRule);
         }
         Ok(parsed)
     }
@@ -181,38 +195,51 @@ impl WebhookMapping {
     fn matching_rule(&self, values: &[&Value]) -> Option<&ReportRule> {
         self.events.iter().find(|rule| rule.when.is_true(values))
     }
+}
 
-    /// Without an `each` of its own, `replies` reads the body, and if that is no reply, the items of `outcomes`. The
-    /// body comes first because some providers wrap their reports but not their replies.
-    fn add_replies(&self, [body, headers, reference]: [&Value; 3], parsed: &mut WebhookReport) {
-        let Some(replies) = &self.replies else { return };
-        let whole = ItemsPath(Vec::new());
-        let first = replies.each.as_ref().unwrap_or(&whole);
-        let inherited = (replies.each.is_none() && self.each != whole).then_some(&self.each);
-        for each in [first].into_iter().chain(inherited) {
-            parsed.without_sender = 0;
-            for item in each.items(body) {
-                let values = [body, headers, reference, &*item];
-                let is_reply = match &replies.when {
-                    Some(when) => when.is_true(&values),
-                    // Reports often have a `from` too.
-                    None => each == first || self.matching_rule(&values).is_none(),
-                };
-                if is_reply {
-                    match replies.reply(values) {
-                        Some(reply) => parsed.replies.push(reply),
-                        None => parsed.without_sender += usize::from(!replies.text(&values).is_empty()),
-                    }
-                }
-            }
-            if *each == self.each {
-                // These items were counted as ignored, because they are not reports.
-                parsed.ignored = parsed.ignored.saturating_sub(parsed.replies.len());
-            }
-            if !parsed.replies.is_empty() {
-                return;
-            }
+impl ReplyMapping {
+    /// Reads the items at its own paths. Returns whether any was a reply.
+    fn add_all(&self, [body, headers, reference]: [&Value; 3], parsed: &mut WebhookReport) -> bool {
+        let mut has_reply = false;
+        for item in self.paths().iter().flat_map(|each| each.items(body)) {
+            let values = [body, headers, reference, &*item];
+            has_reply |= self.selects(&values, true) && self.add(values, parsed);
         }
+        has_reply
+    }
+
+    fn paths(&self) -> Cow<'_, [ItemsPath]> {
+        if self.each.is_empty() { vec![ItemsPath(Vec::new())].into() } else { self.each.as_slice().into() }
+    }
+
+    fn selects(&self, values: &[&Value], without_when: bool) -> bool {
+        self.when.as_ref().map_or(without_when, |when| when.is_true(values))
+    }
+
+    /// Adds an item. Returns `false` if it has neither a sender nor a text, and so is not a reply.
+    fn add(&self, values: [&Value; 4], parsed: &mut WebhookReport) -> bool {
+        if let Some(raw) = self.raw_email(&values) {
+            parsed.add_email(&raw);
+        } else if let Some(reply) = self.reply(values) {
+            parsed.replies.push(reply);
+        } else if self.text(&values).is_empty() {
+            return false;
+        } else {
+            parsed.unmatched.push(UnmatchedReason::NoSender);
+        }
+        true
+    }
+}
+
+impl WebhookReport {
+    /// How many replies have a text but no sender address. They reach no customer, even if they are an opt-out.
+    pub fn without_sender(&self) -> usize {
+        self.unmatched.iter().filter(|reason| **reason == UnmatchedReason::NoSender).count()
+    }
+
+    /// How many other items match no rule of the recipe, or identify no message.
+    pub fn ignored(&self) -> usize {
+        self.unmatched.len() - self.without_sender()
     }
 }
 
@@ -238,7 +265,7 @@ fn field<'v>(object: &'v Value, name: &str) -> Option<&'v Value> {
     if let Value::Map(fields) = object { fields.get(name) } else { None }
 }
 
-fn flatten<'v>(value: &'v Value, found: &mut Vec<&'v Value>) {
+pub(crate) fn flatten<'v>(value: &'v Value, found: &mut Vec<&'v Value>) {
     match value {
         Value::List(items) => items.iter().for_each(|item| flatten(item, found)),
         other => found.push(other),

@@ -191,6 +191,17 @@ impl ProviderCourier {
         order.iter().find_map(|index| self.providers[*index].provider.sender())
     }
 
+    /// Returns the default sender of a provider's emails.
+    pub fn sender_of(&self, provider: &str) -> Option<String> {
+        self.providers[*self.by_name.get(provider)?].provider.sender()
+    }
+
+    /// Returns those of the providers in `names`, or else of the channel's providers, that can be tried.
+    pub fn providers_of(&self, channel: &ChannelId, names: &[String]) -> Vec<String> {
+        let order = self.provider_order(channel, names).unwrap_or_default();
+        order.into_iter().map(|index| self.providers[index].provider.name().to_owned()).collect()
+    }
+
     /// Returns the indexes of the providers in `names`, or of the channel's providers if `names` is empty.
     fn provider_order(&self, channel: &ChannelId, names: &[String]) -> Result<Vec<usize>, String> {
         if names.is_empty() {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use reqwest::Client;
-use reqwest::header::CONTENT_TYPE;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::{Client, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -33,6 +33,11 @@ pub enum EmbeddingsError {
     /// The response has this status.
     #[error("the embeddings endpoint answered {0}: check `embeddings.url`, `model` and `api_key`, and its log")]
     Status(u16),
+    /// The response is 429, perhaps with how long to wait.
+    #[error(
+        "the embeddings endpoint answered 429, too many requests: raise its rate limit or quota, or try again later"
+    )]
+    Throttled(Option<Duration>),
     /// The response does not contain one vector per input.
     #[error(
         "the embeddings endpoint did not answer with one vector for each text: check that `embeddings.url` is \
@@ -69,7 +74,7 @@ impl EmbeddingsClient {
 
     /// Returns the name of the model that was used, and a vector for each input. No input may be empty.
     pub async fn embed(&self, texts: &[String]) -> Result<(String, Vec<Vec<f32>>), EmbeddingsError> {
-        let mut body = json!({"input": texts, "encoding_format": "float"});
+        let mut body = json!({"input": texts});
         if !self.model.is_empty() {
             body["model"] = Value::from(self.model.as_str());
         }
@@ -78,6 +83,10 @@ impl EmbeddingsClient {
             request = request.bearer_auth(key.expose());
         }
         let response = request.send().await.map_err(|_| EmbeddingsError::Unreachable)?;
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+            return Err(EmbeddingsError::Throttled(seconds.map(Duration::from_secs)));
+        }
         if !response.status().is_success() {
             return Err(EmbeddingsError::Status(response.status().as_u16()));
         }

@@ -20,6 +20,7 @@ use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedM
 use baton_provider_recipe::{AccountError, HttpRequest, ProviderAccount, RecipeAuth};
 use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
+use jiff::Timestamp;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Client, Method, Request, StatusCode, Url};
 
@@ -159,6 +160,21 @@ impl HttpProvider {
             request: erase(transcript.request),
             response: erase(transcript.response),
             outcome: secrets.redact_outcome(outcome),
+        }
+    }
+
+    /// Gets a URL with the account's credentials. Returns `None` if the provider refuses that for good, and an error if
+    /// a later request may succeed.
+    pub async fn fetch(&self, url: String, now: Timestamp) -> Result<Option<Vec<u8>>, String> {
+        let mut request = self.request(HttpRequest { method: "GET", url, headers: Vec::new(), body: String::new() })?;
+        let authenticated = self.authenticator.authenticate(&mut request, &Fields::new(), now).await;
+        authenticated.map_err(|outcome| outcome.reason().to_owned())?;
+        let response = self.client.execute(request).await;
+        let response = response.map_err(|error| transport_failure(&error).reason().to_owned())?;
+        match response.status() {
+            status if status.is_success() => Ok(Some(read_bounded(response, baton_mail::EMAIL_BYTES_MAX).await)),
+            status if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => Ok(None),
+            status => Err(format!("the provider answered {status}")),
         }
     }
 

@@ -6,6 +6,7 @@
 //! * [`ProviderCourier`] chooses the provider for each attempt and enforces its limits.
 //! * [`delivery`] contains the pure logic behind that choice: circuit breaker, rate limit, concurrency limit and
 //!   failover.
+//! * [`imap`] reads the mailbox in which bounces and replies arrive.
 //! * [`sink`] contains receivers for the demo and for tests: a webhook server and an SMTP server that count sends.
 //!
 //! The crate reads the clock only to measure waits, never for the content of a request. A [`Secret`] is never printed.
@@ -17,6 +18,7 @@ pub mod delivery;
 pub mod embeddings;
 pub mod file;
 pub mod http;
+pub mod imap;
 mod payload;
 mod secret;
 pub mod sink;

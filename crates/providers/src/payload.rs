@@ -37,8 +37,15 @@ pub(crate) fn message(message: &RenderedMessage) -> Json {
         ),
         RenderedMessage::Note(ShortMessage { to, title, body, data, hosted_template: held }) => {
             let mut note = json!({"to": to, "title": title, "body": body, "data": fields(data)});
-            if let Some(HostedTemplate { name, language, parameters }) = held {
+            if let Some(HostedTemplate { name, language, parameters, image, links }) = held {
                 note["held"] = json!({"name": name, "language": language, "parameters": parameters});
+                if let Some(url) = image {
+                    note["held"]["image"] = json!(url);
+                }
+                if !links.is_empty() {
+                    note["held"]["links"] =
+                        links.iter().map(|(button, suffix)| json!({"button": button, "suffix": suffix})).collect();
+                }
             }
             note
         }

@@ -13,14 +13,18 @@
 //! problem if it clearly concerns the account, and is otherwise retried ([`refusal`]). Likewise, a 4xx either postpones
 //! one recipient, as with greylisting, or indicates a problem with the relay.
 
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
+use baton_mail::reference;
+use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
 use futures::future::BoxFuture;
 use lettre::address::{Address, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp::Error as SmtpError;
-use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
+use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParameter};
 use lettre::transport::smtp::response::Response;
@@ -44,6 +48,9 @@ pub use email::{HEADER_ATTEMPT, HEADER_EPOCH, HEADER_SEND_ID};
 /// How long a relay may take to greet us, and for a command before the message (RFC 5321 §4.5.3.2).
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
 
+/// The longest local part of a `return_path`. With `+` and a short reference, it has the 64 bytes that SMTP allows.
+pub const RETURN_PATH_USER_MAX: usize = 63 - reference::SHORT_DIGITS;
+
 /// The settings of an [`SmtpProvider`].
 #[derive(Debug, Clone)]
 pub struct SmtpConfig {
@@ -61,6 +68,10 @@ pub struct SmtpConfig {
     pub from: String,
     /// The name to send in EHLO. Defaults to the machine's host name.
     pub hello_name: Option<String>,
+    /// The address for bounces, to which each email adds its reference. By default, bounces go to the sender.
+    pub return_path: Option<String>,
+    /// A PEM file with CAs to trust in addition to the machine's.
+    pub ca: Option<PathBuf>,
     /// How long the relay's host may take to accept a connection.
     pub connect_timeout: Duration,
     /// The timeout from sending the message to the relay's reply. Giving up before the relay does duplicates the email,
@@ -90,6 +101,8 @@ pub enum SmtpTlsMode {
 pub struct SmtpProvider {
     name: String,
     from: Mailbox,
+    return_path: Option<Address>,
+    references: Option<Arc<dyn CallbackReferences>>,
     timeout: Duration,
     command_timeout: Duration,
     connections: SmtpConnectionPool,
@@ -104,6 +117,12 @@ pub enum SmtpConfigError {
         /// The configured sender.
         from: String,
     },
+    /// The return path is not an address, or leaves no room for a reference.
+    #[error("return_path is not an address with at most {RETURN_PATH_USER_MAX} characters before the `@`")]
+    ReturnPath,
+    /// The file with further CAs cannot be used.
+    #[error("ca cannot be read: {0}")]
+    Ca(String),
     /// The roots of trust cannot be loaded, or the host is not a name that a certificate can have.
     #[error("cannot set up TLS for `{host}`")]
     Tls {
@@ -119,26 +138,39 @@ impl SmtpProvider {
     /// Checks the configuration and loads the machine's roots of trust. Opens no connection yet.
     pub fn new(config: SmtpConfig) -> Result<Self, SmtpConfigError> {
         let Ok(from) = config.from.parse::<Mailbox>() else { return Err(SmtpConfigError::From { from: config.from }) };
-        let tls = match config.security {
-            SmtpTlsMode::Plaintext => None,
-            SmtpTlsMode::Tls | SmtpTlsMode::StartTls => Some(
-                TlsParameters::new_rustls(config.host.clone())
-                    .map_err(|source| SmtpConfigError::Tls { host: config.host.clone(), source })?,
-            ),
+        let parse = |text: &String| {
+            let address = text.parse::<Address>().ok().filter(|it| it.user().len() <= RETURN_PATH_USER_MAX);
+            address.ok_or(SmtpConfigError::ReturnPath)
         };
+        let return_path = config.return_path.as_ref().map(parse).transpose()?;
+        let tls = (config.security != SmtpTlsMode::Plaintext).then(|| tls_parameters(&config)).transpose()?;
         let name = config.name.clone();
         let timeout = config.timeout;
         let command_timeout = config.command_timeout();
         let connections = SmtpConnectionPool::new(config, from.email.domain(), tls);
-        Ok(Self { name, from, timeout, command_timeout, connections })
+        Ok(Self { name, from, return_path, references: None, timeout, command_timeout, connections })
     }
 
-    async fn attempt(&self, envelope: &Envelope, message: &str, waits_for_copies: bool) -> ProviderOutcome {
-        let (mut connection, refused_copies) = match self.prepare(envelope, message, waits_for_copies).await {
+    /// Makes emails carry references, with which bounces and replies identify their send.
+    #[must_use]
+    pub fn with_references(self, references: Option<Arc<dyn CallbackReferences>>) -> Self {
+        Self { references, ..self }
+    }
+
+    /// Returns the address to which the bounces of a send go, if one is configured.
+    fn return_path_of(&self, delivery: &DeliveryAttempt) -> Option<Address> {
+        let plain = self.return_path.as_ref()?;
+        let short = self.references.as_ref().and_then(|references| references.short_reference(delivery.send_id));
+        let signed = short.and_then(|it| Address::new(reference::return_path(plain.user(), &it), plain.domain()).ok());
+        Some(signed.unwrap_or_else(|| plain.clone()))
+    }
+
+    async fn attempt(&self, transaction: Transaction<'_>) -> ProviderOutcome {
+        let (mut connection, refused_copies) = match self.prepare(transaction).await {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
         };
-        match timeout(self.timeout, connection.command(MessageData(message))).await {
+        match timeout(self.timeout, connection.command(MessageData(transaction.message))).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
@@ -149,7 +181,7 @@ impl SmtpProvider {
                 if !is_closed(&error) {
                     self.connections.put_back(connection);
                 }
-                self.outcome_from_reply(SmtpCommand::Message, &error, envelope)
+                self.outcome_from_reply(SmtpCommand::Message, &error, transaction)
                     .unwrap_or_else(|| ProviderOutcome::Unknown { reason: describe(&error) })
             }
             Err(_) => {
@@ -162,13 +194,11 @@ impl SmtpProvider {
     /// refused.
     async fn prepare(
         &self,
-        envelope: &Envelope,
-        message: &str,
-        waits_for_copies: bool,
+        transaction: Transaction<'_>,
     ) -> Result<(AsyncSmtpConnection, Vec<String>), ProviderOutcome> {
         loop {
             let (mut connection, reused) = self.connections.take().await?;
-            match self.send_envelope(&mut connection, envelope, message, waits_for_copies).await {
+            match self.send_envelope(&mut connection, transaction).await {
                 Ok(refused_copies) => return Ok((connection, refused_copies)),
                 // The relay closed the connection while it was idle. Each iteration consumes an idle connection, so the
                 // loop terminates.
@@ -178,7 +208,7 @@ impl SmtpProvider {
                         self.connections.abort_transaction(connection).await;
                     }
                     let lost = || ProviderOutcome::RetryLater { reason: describe(&error), after: None };
-                    return Err(self.outcome_from_reply(stage, &error, envelope).unwrap_or_else(lost));
+                    return Err(self.outcome_from_reply(stage, &error, transaction).unwrap_or_else(lost));
                 }
                 Err(EnvelopeError::CopyDeferred(error)) => {
                     self.connections.abort_transaction(connection).await;
@@ -203,12 +233,11 @@ impl SmtpProvider {
     async fn send_envelope(
         &self,
         connection: &mut AsyncSmtpConnection,
-        envelope: &Envelope,
-        message: &str,
-        waits_for_copies: bool,
+        transaction: Transaction<'_>,
     ) -> Result<Vec<String>, EnvelopeError> {
-        let parameters = parameters(connection, envelope, message)?;
-        let sender = Mail::new(envelope.from().cloned(), parameters);
+        let Transaction { envelope, return_path, waits_for_copies, .. } = transaction;
+        let parameters = parameters(connection, transaction)?;
+        let sender = Mail::new(return_path.or(envelope.from()).cloned(), parameters);
         self.await_reply(SmtpCommand::Sender, connection.command(sender)).await?;
         let mut refused_copies = Vec::new();
         for (index, recipient) in envelope.to().iter().enumerate() {
@@ -236,10 +265,13 @@ impl SmtpProvider {
         &self,
         stage: SmtpCommand,
         error: &SmtpError,
-        envelope: &Envelope,
+        Transaction { envelope, return_path, .. }: Transaction<'_>,
     ) -> Option<ProviderOutcome> {
-        let from = envelope.from().unwrap_or(&self.from.email);
-        let sender = EnvelopeSender { address: from.as_ref(), is_default: is_same_sender(from, &self.from.email) };
+        // Until it has the message, the relay knows only the return path.
+        let configured = return_path.filter(|_| stage != SmtpCommand::Message);
+        let from = configured.or(envelope.from()).unwrap_or(&self.from.email);
+        let is_default = configured.is_some() || is_same_sender(from, &self.from.email);
+        let sender = EnvelopeSender { address: from.as_ref(), is_default };
         Some(refusal::outcome(stage, error.status()?.into(), &text(error), sender, describe(error)))
     }
 
@@ -270,11 +302,20 @@ impl Provider for SmtpProvider {
             let RenderedMessage::Email(email) = &delivery.message else {
                 return ProviderOutcome::FailedPermanently { reason: "an SMTP relay can only send email".to_owned() };
             };
-            match email::build(email, &delivery, &self.from) {
+            let reference =
+                self.references.as_ref().and_then(|it| it.reference(&delivery.customer_id, delivery.send_id));
+            match email::build(email, &delivery, &self.from, reference.as_deref()) {
                 Ok(message) => {
                     let text =
                         String::from_utf8(message.formatted()).expect("headers are text, and bodies are encoded");
-                    self.attempt(message.envelope(), &text, delivery.attempt <= COPY_ATTEMPTS_MAX).await
+                    let return_path = self.return_path_of(&delivery);
+                    self.attempt(Transaction {
+                        envelope: message.envelope(),
+                        return_path: return_path.as_ref(),
+                        message: &text,
+                        waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
+                    })
+                    .await
                 }
                 Err(error) => ProviderOutcome::FailedPermanently { reason: error.to_string() },
             }
@@ -286,6 +327,17 @@ impl Provider for SmtpProvider {
 /// greylisting. The next attempt omits that copy.
 const COPY_ATTEMPTS_MAX: u32 = 9;
 
+/// What one attempt gives the relay.
+#[derive(Clone, Copy)]
+struct Transaction<'a> {
+    /// The sender and the recipients, as the headers name them.
+    envelope: &'a Envelope,
+    /// Replaces that sender in `MAIL`.
+    return_path: Option<&'a Address>,
+    message: &'a str,
+    waits_for_copies: bool,
+}
+
 /// Why a transaction ended before its message.
 enum EnvelopeError {
     Smtp(SmtpCommand, SmtpError),
@@ -295,14 +347,23 @@ enum EnvelopeError {
     TimedOut,
 }
 
+fn tls_parameters(config: &SmtpConfig) -> Result<TlsParameters, SmtpConfigError> {
+    let failed = |source| SmtpConfigError::Tls { host: config.host.clone(), source };
+    let mut builder = TlsParameters::builder(config.host.clone());
+    if let Some(path) = &config.ca {
+        let pem = std::fs::read(path).map_err(|error| SmtpConfigError::Ca(error.to_string()))?;
+        builder = builder.add_root_certificate(Certificate::from_pem(&pem).map_err(failed)?);
+    }
+    builder.build_rustls().map_err(failed)
+}
+
 /// Returns the `MAIL` parameters that the email needs. Fails if the relay does not support them.
 fn parameters(
     connection: &AsyncSmtpConnection,
-    envelope: &Envelope,
-    message: &str,
+    Transaction { envelope, return_path, message, .. }: Transaction<'_>,
 ) -> Result<Vec<MailParameter>, EnvelopeError> {
     let mut parameters = Vec::new();
-    let addresses = envelope.to().iter().chain(envelope.from());
+    let addresses = envelope.to().iter().chain(envelope.from()).chain(return_path);
     if !addresses.map(AsRef::<str>::as_ref).all(str::is_ascii) {
         if !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
             return Err(EnvelopeError::Unsupported(

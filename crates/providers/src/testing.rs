@@ -58,6 +58,7 @@ fn delivery(send: u128, attempt: u32, channel: &str, message: RenderedMessage) -
         tracking: None,
         attempt,
         customer_id: CustomerId::new("customer-1").unwrap(),
+        journey: Some("spring sale".parse().unwrap()),
         channel: ChannelId::new(channel).unwrap(),
         attempted_at: Timestamp::now(),
         message,

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use baton_model::customer_set::CustomerSet;
 use baton_model::text_id::{CustomerId, TextIdError};
 use baton_wire::limits::NOTE_BYTES_MAX;
 use baton_wire::pb::google;
@@ -57,6 +58,19 @@ pub fn check_workspace(workspace: u32) -> Result<(), RequestError> {
 /// Parses the required `customer_id` field.
 pub fn parse_customer_id(text: &str) -> Result<CustomerId, RequestError> {
     CustomerId::new(text).map_err(|error| invalid_field("customer_id", error))
+}
+
+/// Parses the fields `list` and `group_id`, of which exactly one must be set.
+pub fn parse_customer_set(list: &str, group_id: &str) -> Result<CustomerSet, RequestError> {
+    let check = |field, name: &str| {
+        let expected = format!("expected one line of at most {} bytes", CustomerSet::NAME_BYTES_MAX);
+        CustomerSet::is_valid_name(name).then(|| name.to_owned()).ok_or_else(|| invalid_field(field, expected))
+    };
+    match (list.trim(), group_id.trim()) {
+        (name, "") if !name.is_empty() => check("list", name).map(CustomerSet::List),
+        ("", id) if !id.is_empty() => check("group_id", id).map(CustomerSet::Group),
+        _ => Err(invalid_field("list", "set exactly one of `list` and `group_id`")),
+    }
 }
 
 /// Validates the required `reason` field, in which the caller explains a change for later readers.

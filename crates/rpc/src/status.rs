@@ -32,6 +32,9 @@ const MERGED: &str = "MERGED";
 /// The suggested retry delay for errors that do not specify one.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
+/// The most bytes of the name of a field, or of a kind of resource, in a status.
+const NAME_BYTES_MAX: usize = 200;
+
 /// Any error that a gRPC handler can return.
 #[derive(Debug)]
 pub enum RpcError {
@@ -92,6 +95,19 @@ enum Detail {
         description: String,
     },
     None,
+}
+
+impl Detail {
+    /// Shortens every string, because any of them can echo the request. Names are short unless they are wrong.
+    fn bounded(self) -> Self {
+        let short = |name: &str| name[..name.floor_char_boundary(NAME_BYTES_MAX)].to_owned();
+        match self {
+            Self::Field { field, message } => Self::Field { field: short(&field), message: truncate_middle(message) },
+            Self::Resource { kind, name } => Self::Resource { kind: short(&kind), name: truncate_middle(name) },
+            Self::Precondition { description } => Self::Precondition { description: truncate_middle(description) },
+            Self::Retry { .. } | Self::None => self,
+        }
+    }
 }
 
 /// Returns the gRPC code, the `ErrorInfo` reason and the additional detail for an error.
@@ -268,18 +284,18 @@ impl From<RpcError> for Status {
         }
         let (code, reason, detail) = classify(&error);
         let mut details = ErrorDetails::with_error_info(reason, DOMAIN, metadata(&error));
-        match detail {
+        match detail.bounded() {
             Detail::Field { field, message } => {
-                details.add_bad_request_violation(field, truncate_middle(message));
+                details.add_bad_request_violation(field, message);
             }
             Detail::Retry { after } => {
                 details.set_retry_info(Some(after));
             }
             Detail::Resource { kind, name } => {
-                details.set_resource_info(kind, truncate_middle(name), "", "");
+                details.set_resource_info(kind, name, "", "");
             }
             Detail::Precondition { description } => {
-                details.add_precondition_failure_violation(reason, DOMAIN, truncate_middle(description));
+                details.add_precondition_failure_violation(reason, DOMAIN, description);
             }
             Detail::None => {}
         }

@@ -92,6 +92,15 @@ impl Rule {
         ids
     }
 
+    /// Whether the text of one of its expressions contains `word`.
+    pub fn mentions(&self, word: &str) -> bool {
+        let mut is_found = false;
+        self.condition.walk(&mut |condition| {
+            is_found |= matches!(condition, RuleCondition::Expr(_)) && condition.to_string().contains(word);
+        });
+        is_found
+    }
+
     /// Returns a copy in which each condition on an untrained score favours `result`. The copy has the opposite value
     /// only if no score could change that.
     #[must_use]

@@ -304,7 +304,7 @@ impl ScenarioShard {
             self.observed.push(observed);
         }
         match &decision.response {
-            CommandResponse::Ingest(IngestVerdict::Duplicate) => {
+            CommandResponse::Ingest(IngestVerdict::Duplicate(_)) => {
                 self.observed.push(ObservedDecision::new(decision.at, "duplicate", &[]));
             }
             CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) => {

@@ -49,6 +49,7 @@ mod event_pages;
 mod experiments;
 pub mod expiry;
 mod failures;
+pub mod fan_outs;
 pub mod feed;
 pub mod fit_tables;
 mod head;
@@ -101,8 +102,9 @@ mod timers;
 pub mod unread;
 
 pub use addresses::{
-    AddressIndexProgress, address_index_progress, address_index_progress_write, address_writes, customers_with_address,
-    index_addresses, prefix_of_address_row, profile_of, stored_address_write,
+    AddressIndexProgress, HolderFilter, address_index_progress, address_index_progress_write, address_writes,
+    customers_with_address, index_addresses, prefix_of_address_row, profile_of, set_members, set_writes,
+    stored_address_write,
 };
 pub use adoption::{AdoptionProgress, OutdatedCustomers, adoption, adoption_write, outdated_customers};
 pub use approvals::approvals;

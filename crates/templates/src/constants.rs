@@ -12,12 +12,15 @@ use crate::syntax::walk::{SyntaxItem, walk};
 use crate::value::LiquidValue;
 
 /// Filters that accept any number as input. If one fails for the input 0, its arguments must be wrong.
-const NUMERIC_FILTERS: [&str; 13] = [
+const NUMERIC_FILTERS: [&str; 16] = [
     "at_least",
     "at_most",
     "concat",
     "date",
     "divided_by",
+    "local_date",
+    "local_money",
+    "local_number",
     "minus",
     "modulo",
     "money",
@@ -73,7 +76,7 @@ fn run(
 ) -> Result<LiquidValue, LiquidError> {
     let some_time = LiquidValue::text("2000-01-01T00:00:00Z");
     let is_first_literal = matches!(arguments.first(), Some(LiquidValue::Text(_)));
-    let input = FilterInput { value, arguments, is_first_literal, now: Some(&some_time), budget };
+    let input = FilterInput { value, arguments, is_first_literal, now: Some(&some_time), message: None, budget };
     call.filter.run(input, is_html).map_err(|reason| LiquidError::new(call.at, reason))
 }
 

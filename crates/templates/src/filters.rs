@@ -15,6 +15,7 @@ mod by_field;
 mod date;
 mod encoding;
 mod list;
+mod local;
 mod markup;
 mod money;
 mod number;
@@ -45,6 +46,8 @@ pub(crate) struct FilterInput<'a> {
     pub(crate) is_first_literal: bool,
     /// When the message goes out.
     pub(crate) now: Option<&'a LiquidValue>,
+    /// The variable `message`, which has the language and the time zone.
+    pub(crate) message: Option<&'a LiquidValue>,
     /// The caller has already charged for one pass over the value and the arguments. A filter charges for any further
     /// work.
     pub(crate) budget: &'a RenderBudget,
@@ -89,6 +92,11 @@ const fn filter(
 impl LiquidFilter {
     const fn with_markup(self, markup_handling: MarkupHandling) -> Self {
         Self { markup_handling, ..self }
+    }
+
+    /// Whether the result depends on the message's language and time zone.
+    pub(crate) fn is_local(&self) -> bool {
+        self.name.starts_with("local_")
     }
 
     /// Looks up a filter. The error suggests an alternative.
@@ -193,6 +201,9 @@ const FILTERS: &[LiquidFilter] = &[
     filter("join", 0, 1, list::join),
     filter("json", 0, 0, encoding::json),
     filter("last", 0, 0, list::last),
+    filter("local_date", 0, 2, local::date),
+    filter("local_money", 1, 1, local::money),
+    filter("local_number", 0, 1, local::number),
     filter("lstrip", 0, 0, text::lstrip),
     filter("map", 1, 1, by_field::map),
     filter("minus", 1, 1, number::minus),

@@ -1,10 +1,13 @@
-//! Finds placeholder links and foreign merge tags, left over from a starter template or from another product.
+//! Finds likely mistakes in a template: placeholder links and foreign merge tags, left over from a starter template or
+//! from another product, and an email that is too long for Gmail.
 
 use baton_journey::references::DocumentLocation;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::text_id::TemplateId;
 
+use crate::compiled_template::TemplatePart;
 use crate::error::ERRORS_MAX;
+use crate::part::MessagePart;
 use crate::set::TemplateSet;
 
 /// Hosts that lead to no real page. RFC 2606 reserves them.
@@ -20,16 +23,32 @@ const MERGE_TAGS: [(&str, &str); 8] =
 /// Shorter names also occur in percent-encoded URLs.
 const NAME_BYTES: std::ops::RangeInclusive<usize> = 3..=60;
 
+/// Gmail clips an email at about 102 KB. The difference leaves room for values, tracked links and the encoding.
+const HTML_BYTES_ADVISED: usize = 90_000;
+
 impl TemplateSet {
-    /// A warning for each leftover in the template's own parts.
-    pub fn leftovers(&self, id: &TemplateId) -> Vec<(DocumentLocation, DiagnosticCode, String)> {
+    /// A warning for each leftover, each date or price that is not localised, and each body that is too long, in the
+    /// template's own parts.
+    pub fn likely_mistakes(&self, id: &TemplateId) -> Vec<(DocumentLocation, DiagnosticCode, String)> {
         let mut warnings = Vec::new();
         for part in
             self.templates.get(id).into_iter().flatten().flat_map(crate::compiled_template::CompiledTemplate::all_parts)
         {
+            if let Some(bytes) = self.html_bytes(part).filter(|bytes| *bytes > HTML_BYTES_ADVISED) {
+                let message = format!(
+                    "the HTML has about {} KB before values and tracking are added, and Gmail clips an email at 102 \
+                     KB, which hides its unsubscribe link: shorten it to {} KB",
+                    bytes.div_ceil(1_000),
+                    HTML_BYTES_ADVISED / 1_000
+                );
+                warnings.push((part.location(0), DiagnosticCode::LikelyMistake, message));
+            }
             for (byte, link) in placeholder_links(part.source()).take(ERRORS_MAX) {
                 let message = format!("`{link}` is a placeholder: enter the real address, or remove the link or image");
                 warnings.push((part.location(byte), DiagnosticCode::PlaceholderLink, message));
+            }
+            for (byte, message) in crate::unlocalised::find(part).into_iter().take(ERRORS_MAX) {
+                warnings.push((part.location(byte), DiagnosticCode::LikelyMistake, message.to_owned()));
             }
             for (byte, tag) in merge_tags(part.source()).take(ERRORS_MAX) {
                 let liquid =
@@ -46,6 +65,17 @@ impl TemplateSet {
             !warnings[..*index].contains(warning)
         };
         warnings.iter().enumerate().filter(is_first).map(|(_, warning)| warning.clone()).collect()
+    }
+
+    /// Estimates the size of a part's HTML, if it has any.
+    fn html_bytes(&self, part: TemplatePart<'_>) -> Option<usize> {
+        let kind = part.compiled.part;
+        let bodies = |id: &TemplateId| self.templates.get(id)?.as_ref().ok()?.included_body(part.language, kind);
+        match kind {
+            MessagePart::Html => Some(part.source().len()),
+            MessagePart::Mjml => crate::mjml::html_bytes(&part.compiled.body, &bodies),
+            _ => None,
+        }
     }
 }
 

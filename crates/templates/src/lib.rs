@@ -27,6 +27,7 @@ mod html;
 mod layout;
 mod leftovers;
 mod links;
+mod locale;
 mod loop_iteration;
 mod mailbox;
 mod message_builder;
@@ -43,6 +44,7 @@ mod set;
 mod sharing;
 mod syntax;
 mod tracking;
+mod unlocalised;
 mod utm;
 mod value;
 

@@ -16,6 +16,7 @@ use baton_ports::preview::{MessagePreview, PreviewProblem};
 
 use crate::compiled_template::{CompiledTemplate, TemplatePart};
 use crate::html;
+use crate::locale::message_language;
 use crate::names::LINK;
 use crate::part::MessagePart;
 use crate::render::RenderPartError;
@@ -32,6 +33,8 @@ pub(crate) struct MessageBuilder<'a> {
     pub(crate) template: &'a CompiledTemplate,
     /// The translation to use, or `None` for the default content.
     pub(crate) language: Option<&'a Language>,
+    /// The recipient's own language, whose region determines how dates and numbers are written.
+    pub(crate) recipient_language: Option<&'a Language>,
     /// The unsubscribe URL.
     pub(crate) unsubscribe: Option<&'a str>,
     pub(crate) variables: &'a TemplateVariables,
@@ -130,10 +133,18 @@ impl MessageBuilder<'_> {
         }
     }
 
-    /// Returns the provider-side template with its rendered parameters, if this template names one.
-    fn provider_template(&self, parameters: Vec<String>) -> Option<HostedTemplate> {
-        let ProviderTemplateDocument { name, language, .. } = self.content().provider_template.as_ref()?;
-        Some(HostedTemplate { name: name.clone(), language: language.clone(), parameters })
+    /// Returns the provider-side template with its rendered values, if this template names one.
+    fn provider_template(&self, values: Vec<String>) -> Option<HostedTemplate> {
+        let ProviderTemplateDocument { name, language, parameters, image, links } =
+            self.content().provider_template.as_ref()?;
+        let mut values = values.into_iter();
+        Some(HostedTemplate {
+            name: name.clone(),
+            language: language.clone(),
+            parameters: values.by_ref().take(parameters.len()).collect(),
+            image: image.as_ref().and_then(|_| values.next()),
+            links: links.iter().map(|link| link.button).zip(values).collect(),
+        })
     }
 
     fn content(&self) -> &TemplateContent {
@@ -188,7 +199,11 @@ impl MessageBuilder<'_> {
     }
 
     fn roots(&self) -> GlobalVariables {
-        let mut roots = roots(self.variables);
+        let default = self.variables.message.get("language").and_then(Value::as_str).unwrap_or_default();
+        let language = self.recipient_language.map(|recipient| {
+            message_language(self.language.map(Language::to_string).as_deref().unwrap_or(default), recipient)
+        });
+        let mut roots = roots(self.variables, language.as_deref());
         roots.values.extend(self.unsubscribe.iter().map(|url| (LINK, LiquidValue::text(html::strip_marks(url)))));
         roots
     }

@@ -53,6 +53,12 @@ pub(crate) fn check(body: &LiquidBody, shared: &TemplateLookup<'_>, shape: MjmlS
         .try_for_each(|outline| check_outline(&outline.mjml, shape).map_err(|error| outline.in_source(error)))
 }
 
+/// Estimates the size of an email's HTML from the longest path through its Liquid, without the customer's values.
+pub(crate) fn html_bytes(body: &LiquidBody, shared: &TemplateLookup<'_>) -> Option<usize> {
+    let longest = MjmlOutline::all(body, shared).max_by_key(|outline| outline.mjml.len())?;
+    html(&longest.mjml, MjmlShape::Preview).ok().map(|html| html.len())
+}
+
 fn check_outline(mjml: &str, shape: MjmlShape) -> Result<(), LiquidError> {
     let skeleton = MjmlSkeleton::new(mjml, shape)?;
     if shape == MjmlShape::Fragment {

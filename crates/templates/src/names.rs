@@ -22,7 +22,7 @@ pub(crate) const LINK: &str = "unsubscribe_url";
 const LOOP_VARIABLES: [&str; 2] = ["forloop", "tablerowloop"];
 
 /// The fields that `message` always has.
-const MESSAGE: [&str; 5] = ["id", "channel", "journey", "step", "time"];
+const MESSAGE: [&str; 7] = ["id", "channel", "journey", "step", "time", "timezone", "language"];
 
 /// The further fields of `message`, if its journey has `why` or its step has `ask` or `confirm`.
 const MESSAGE_EXTRAS: [&str; 4] = ["why", "question", "answers", "confirm_url"];

@@ -21,7 +21,7 @@ pub(crate) enum MessagePart {
     Text,
     Html,
     Mjml,
-    /// A parameter of a provider-side template, by 0-based index.
+    /// One of the values of a provider-side template, by 0-based index.
     Parameter(usize),
     Cc(usize),
     Bcc(usize),
@@ -35,7 +35,7 @@ impl MessagePart {
     /// Returns every part that this content may have.
     pub(crate) fn all(content: &TemplateContent) -> impl Iterator<Item = Self> {
         let parameters =
-            (0..content.provider_template.as_ref().map_or(0, |hosted| hosted.parameters.len())).map(Self::Parameter);
+            (0..content.provider_template.as_ref().map_or(0, |hosted| hosted.values().count())).map(Self::Parameter);
         [Self::From, Self::ReplyTo, Self::Subject, Self::Text, Self::Html, Self::Mjml]
             .into_iter()
             .chain(parameters)
@@ -100,7 +100,7 @@ impl MessagePart {
             Self::Text => Some(&content.text),
             Self::Html => content.html.as_deref(),
             Self::Mjml => content.mjml.as_deref(),
-            Self::Parameter(index) => content.provider_template.as_ref()?.parameters.get(index).map(String::as_str),
+            Self::Parameter(index) => Some(content.provider_template.as_ref()?.values().nth(index)?.1),
             Self::Cc(index) => Some(content.email.cc.get(index)?),
             Self::Bcc(index) => Some(content.email.bcc.get(index)?),
             Self::Header(index) => Some(content.email.headers.values().nth(index)?),
@@ -119,7 +119,10 @@ impl MessagePart {
             Self::Text => "text".to_owned(),
             Self::Html => "html".to_owned(),
             Self::Mjml => "mjml".to_owned(),
-            Self::Parameter(index) => format!("held.parameters[{index}]"),
+            Self::Parameter(index) => {
+                let value = content.provider_template.as_ref().and_then(|hosted| hosted.values().nth(index));
+                value.map_or_else(|| "held".to_owned(), |(field, _)| field)
+            }
             Self::Cc(index) => format!("cc[{index}]"),
             Self::Bcc(index) => format!("bcc[{index}]"),
             Self::Header(index) => {

@@ -26,6 +26,9 @@ impl TemplateReads {
         for body in bodies {
             walk(body, &mut |seen| match seen {
                 SyntaxItem::Path(path) => reads.add(path),
+                SyntaxItem::Filtered(value) if value.calls.iter().any(|call| call.filter.name == "local_date") => {
+                    reads.variables.add(["message", "timezone"]);
+                }
                 SyntaxItem::Render(render) => drop(reads.templates.insert(render.template.clone())),
                 _ => {}
             });

@@ -7,6 +7,7 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::language::Language;
 use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
+use baton_model::value::Value;
 use baton_ports::channel::{RenderError, RenderRequest, RenderedMessage, TemplateVariables};
 use baton_ports::preview::MessagePreview;
 
@@ -127,8 +128,16 @@ impl TemplateSet {
         let RenderRequest { version, template, language, unsubscribe, variables, .. } = request;
         match self.templates.get(template) {
             Some(Ok(template)) => {
-                let language = template.language(language.as_ref());
-                Ok(MessageBuilder { set: self, template, language, unsubscribe: unsubscribe.as_deref(), variables })
+                let recipient_language = language.as_ref();
+                let language = template.language(recipient_language);
+                Ok(MessageBuilder {
+                    set: self,
+                    template,
+                    language,
+                    recipient_language,
+                    unsubscribe: unsubscribe.as_deref(),
+                    variables,
+                })
             }
             Some(Err(error)) => {
                 let part = error.part.clone();
@@ -212,8 +221,15 @@ fn unknown_template(template: &TemplateId, version: DefinitionsVersion) -> Rende
 }
 
 /// Converts the variables for rendering, and removes any characters that could pass for trusted markup.
-pub(crate) fn roots(variables: &TemplateVariables) -> GlobalVariables {
+/// `language` replaces that of the default content in `message`.
+pub(crate) fn roots(variables: &TemplateVariables, language: Option<&str>) -> GlobalVariables {
     let TemplateVariables { customer, event, context, vars, message } = variables;
+    let translated = language.map(|language| {
+        let mut message = message.clone();
+        message.insert("language".to_owned(), Value::from(language));
+        message
+    });
+    let message = translated.as_ref().unwrap_or(message);
     let roots = [("customer", customer), ("event", event), ("context", context), ("vars", vars), ("message", message)];
     let mut values: BTreeMap<_, _> =
         roots.into_iter().map(|(name, fields)| (name, LiquidValue::map(fields, &html::strip_marks))).collect();

@@ -7,6 +7,7 @@ use baton_model::access::{AccessRequirement, MethodAccess, Role};
 
 const INGEST: AccessRequirement = AccessRequirement::OneOf(&[Role::Ingest]);
 const READ: AccessRequirement = AccessRequirement::OneOf(&[Role::Read]);
+const SENDER: AccessRequirement = AccessRequirement::OneOf(&[Role::Ingest, Role::Read]);
 const AUTHOR: AccessRequirement = AccessRequirement::OneOf(&[Role::Author]);
 const STATISTICS: AccessRequirement = AccessRequirement::OneOf(&[Role::Read, Role::Proposer]);
 const DRAFTS: AccessRequirement = AccessRequirement::OneOf(&[Role::Proposer, Role::Author]);
@@ -45,6 +46,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.CustomerService/Allow", PRIVACY),
     unary("/baton.v1.CustomerService/ListErasures", AccessRequirement::OneOf(&[Role::Privacy, Role::Backup])),
     unary("/baton.v1.MessageService/Send", INGEST),
+    unary("/baton.v1.MessageService/Get", SENDER),
     unary("/baton.v1.MessageService/List", READ),
     unary("/baton.v1.MessageService/GetContent", READ),
     unary("/baton.v1.MessageService/ReportOutcome", INGEST),
@@ -58,6 +60,10 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.MessageService/Drop", SUPPORT),
     unary("/baton.v1.MessageService/Resend", SUPPORT),
     unary("/baton.v1.MessageService/ListProviders", READ),
+    unary("/baton.v1.FanOutService/Start", INGEST),
+    unary("/baton.v1.FanOutService/Get", SENDER),
+    unary("/baton.v1.FanOutService/List", READ),
+    unary("/baton.v1.FanOutService/Cancel", AccessRequirement::OneOf(&[Role::Ingest, Role::Author, Role::Operator])),
     unary("/baton.v1.SuppressionService/List", READ),
     unary(
         "/baton.v1.SuppressionService/Add",
@@ -67,6 +73,8 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.SuppressionService/Import", OPERATOR),
     unary("/baton.v1.SuppressionService/UndoImport", OPERATOR),
     unary("/baton.v1.SuppressionService/Export", OPERATOR),
+    unary("/baton.v1.ContactService/ListPairs", READ),
+    unary("/baton.v1.ContactService/UndoImport", OPERATOR),
     unary("/baton.v1.ContactService/Import", AccessRequirement::OneOf(&[Role::Author, Role::Operator])),
     unary("/baton.v1.ImageService/Upload", AUTHOR),
     unary("/baton.v1.ImageService/List", READ),
@@ -206,6 +214,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/images/{name}", AccessRequirement::Nothing),
     unary("/track/{link}", AccessRequirement::Nothing),
     unary("/inbox", AccessRequirement::Nothing),
+    unary("/inbox/preferences", AccessRequirement::Nothing),
     unary("/providers/{provider}", AccessRequirement::Nothing),
 ];
 

@@ -29,10 +29,15 @@ pub fn as_text(cell: String) -> String {
 /// One page of a segment's members with the requested traits. The first page has a heading.
 pub fn members_csv(request: &pb::ListMembersRequest, members: &[pb::Member]) -> Vec<u8> {
     let names = || request.trait_names.iter().map(String::as_str);
-    let heading =
-        request.page_token.is_empty().then(|| ["customer_id"].into_iter().chain(names()).map(Value::from).collect());
-    let row = |member: Value| -> Vec<Value> {
-        [&member["customer_id"]].into_iter().chain(names().map(|name| &member["traits"][name])).cloned().collect()
+    let more = ["permitted_topics", "permitted_purposes"].into_iter().filter(|_| request.include_permissions);
+    let heading = request
+        .page_token
+        .is_empty()
+        .then(|| ["customer_id"].into_iter().chain(names()).chain(more).map(Value::from).collect());
+    let row = |member: &pb::Member| -> Vec<Value> {
+        let shown = json::from_pb(member);
+        let cells = [&shown["customer_id"]].into_iter().chain(names().map(|name| &shown["traits"][name])).cloned();
+        cells.chain(permitted_marketing(member).into_iter().filter(|_| request.include_permissions)).collect()
     };
     let cell = |value| match value {
         Value::Null => String::new(),
@@ -41,12 +46,25 @@ pub fn members_csv(request: &pb::ListMembersRequest, members: &[pb::Member]) -> 
     };
     // Quotes keep a cell whole in spreadsheets that also split lines at semicolons or tabs.
     let mut writer = csv::WriterBuilder::new().quote_style(csv::QuoteStyle::NonNumeric).from_writer(Vec::new());
-    for row in heading.into_iter().chain(members.iter().map(json::from_pb).map(row)) {
+    for row in heading.into_iter().chain(members.iter().map(row)) {
         writer
             .write_record(row.into_iter().map(cell))
             .expect("all rows are equally long, and writing to memory cannot fail");
     }
     writer.into_inner().unwrap_or_default()
+}
+
+/// The topics and the purposes for which a member may get marketing, each as `ID/CHANNEL`.
+fn permitted_marketing(member: &pb::Member) -> [Value; 2] {
+    let mut cells = [Vec::new(), Vec::new()];
+    for pb::Permission { channel, topics, purposes, .. } in
+        member.permissions.iter().filter(|it| !it.purposes.is_empty())
+    {
+        for (cell, ids) in cells.iter_mut().zip([topics, purposes]) {
+            cell.extend(ids.iter().map(|id| format!("{id}/{channel}")));
+        }
+    }
+    cells.map(|cell| cell.join(" ").into())
 }
 
 /// The CSV text of the rows, with a heading.

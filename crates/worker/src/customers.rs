@@ -56,6 +56,7 @@ pub struct AgedRead<T> {
 }
 
 /// An owned copy of a decision's inputs other than the customer, taken at one moment. It can move to another thread.
+#[derive(Clone)]
 pub struct EnvironmentSnapshot {
     /// The documents.
     pub library: Arc<DefinitionsLibrary>,

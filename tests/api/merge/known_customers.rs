@@ -134,7 +134,8 @@ async fn a_visitors_opt_in_overrides_no_opt_out_after_a_second_merge() {
     fixture.ingest([sign_in("old", "v7")]).await;
     fixture.run("customer merge old ada --reason test").await;
     let ada = get(&fixture, VISITOR).await;
-    assert_eq!((each(&ada["subscriptions"], "value"), &ada["traits"]["lists"]), (vec!["unsubscribed"], &json!(["b"])));
+    assert_eq!(each(&ada["subscriptions"], "value"), ["unsubscribed"]);
+    assert_eq!(ada["traits"]["lists"], json!(["a", "b"]));
     assert!(fixture.run("customer timeline ada").await.contains("(as anonymous:v7)"));
 }
 

@@ -142,3 +142,18 @@ async fn a_correction_between_two_attempts_reads_the_products_again() {
     caller.run("cluster kill-switch --journey sale --off").await;
     eventually("the second attempt", async || has("queued as").await).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn publishing_warns_of_an_email_that_gmail_would_clip() {
+    let node = NodeProcess::start().await;
+    // With a section for each block, the shorter email would be too long as well.
+    for (sentences, expected) in [(1, 0), (200, 1)] {
+        let text = "It has arrived. ".repeat(sentences);
+        let story = format!("{{heading: Tea}}, {{text: {text}}}, {{button: Read, link: 'https://shop.example/tea'}}");
+        let template =
+            format!("{{kind: Template, id: digest, subject: News, blocks: [{}]}}", vec![story; 20].join(", "));
+        let request = pb::ApplyRequest { files: files(&template), ..Default::default() };
+        let warnings = node.connection().definitions().apply(request).await.unwrap().into_inner().warning_details;
+        assert_eq!(warnings.iter().filter(|it| it.message.contains("Gmail clips")).count(), expected, "{warnings:?}");
+    }
+}

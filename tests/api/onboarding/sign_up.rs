@@ -73,12 +73,30 @@ async fn a_sign_up_reveals_and_changes_nothing_until_it_is_confirmed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_takes_sixty_sign_ups_a_minute() {
+async fn each_visitor_gets_sixty_sign_ups_a_minute() {
     let shop = OnboardingFixture::start().await;
     shop.caller.apply(FORM).await;
     for number in 0..=60 {
         assert_eq!(shop.sign_up(&format!("c{number}@x.org")).await.status, if number < 60 { 200 } else { 503 });
     }
-    assert_eq!(shop.sent_by("02T09:01").await.len(), 60);
+    let other = ["--data", "email=other@x.org", "-H", "x-forwarded-for: 127.0.0.1, 203.0.113.7, 10.0.0.1"];
+    assert_eq!(shop.visit(&format!("{URL}/sign-up/news"), &other).await.status, 200);
+    assert_eq!(shop.sent_by("02T09:01").await.len(), 61);
     assert_eq!(shop.sign_up("c60@x.org").await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_form_can_ask_for_a_name_and_redirect() {
+    let shop = OnboardingFixture::start().await;
+    let form = FORM.replace("form: true", "form: true, ask_name: true, redirect: 'https://shop.example/thanks'");
+    shop.caller.apply(&form.replace("subject: Confirm", "subject: '{{ customer.first_name | default: 0 }}'")).await;
+    let url = format!("{URL}/sign-up/news");
+    assert!(shop.visit(&url, &[]).await.body.contains("name=\"first_name\""));
+    let response = shop.visit(&url, &["--data", "email=ada@x.org&first_name=Ada"]).await;
+    assert_eq!((response.status, response.header("location")), (303, Some("https://shop.example/thanks")));
+    let request = shop.sent_by("02T10:00").await.remove(0);
+    assert_eq!(request["subject"], "0", "a stranger's text stays out of the email");
+    shop.confirm(&request).await;
+    let ada = shop.json("customer get ada@x.org").await;
+    assert_eq!(json!([ada["traits"]["first_name"], ada["identity"]]), json!(["Ada", "provisional"]));
 }

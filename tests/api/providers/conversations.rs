@@ -4,7 +4,7 @@
 use serde_json::json;
 
 use super::account::{FakeAccount, body};
-use super::fixture::ProviderFixture;
+use super::fixture::{ProviderFixture, state_and_reason};
 use super::webhook::ProviderWebhook;
 use crate::conversations::{command, thread};
 
@@ -72,6 +72,7 @@ async fn inbound_email_goes_to_the_last_messaged_customer_and_replies_keep_the_t
     caller.run(&command(caller, "close ben").await).await;
     ProviderWebhook::report(grid, "bounced", &request).unwrap().deliver(&fixture).await;
     assert_eq!(thread(caller, "ben").await["conversation"]["state"], "open");
+    assert!(caller.run("conversation show ben").await.contains("bounced"));
     assert!(caller.try_run(&command(caller, "reply ben Again").await).await.unwrap_err().contains("bounce"));
 }
 
@@ -99,4 +100,49 @@ async fn a_reply_respects_whatsapps_window_and_a_stop() {
     ProviderWebhook::reply(sms, NUMBER, "STOP").unwrap().deliver(&fixture).await;
     assert!(reply("Stopped --channel twilio").await.unwrap_err().contains("no channel reaches"));
     assert_eq!(whatsapp.take_requests().len(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopping_promotions_on_whatsapp_keeps_receipts_with_their_image_and_link() {
+    let accounts = [FakeAccount::start("whatsapp").await];
+    let [whatsapp] = &accounts;
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    let receipt = "{kind: Template, id: parcel, text: Sent, held: {name: parcel, language: en, \
+        image: 'https://shop.example/{{ customer.id }}.jpg', links: [{button: 2, suffix: 'of/{{ customer.id }}'}]}}\n---\n\
+        {kind: Journey, id: parcel, category: transactional, entry: {event: parcel}, \
+        steps: [{id: a, message: {channel: whatsapp, template: parcel}}]}";
+    fixture.operator.apply(receipt).await;
+    fixture.add_customer("ada", whatsapp, &json!({})).await;
+    let post = async |field: &str, item| {
+        let payload = json!({"entry": [{"changes": [{"value": {field: [item]}}]}]});
+        ProviderWebhook::signed(whatsapp, "", &payload).deliver(&fixture).await;
+    };
+    let button = json!({"text": "Stop promotions", "payload": "Stop promotions"});
+    post("messages", json!({"from": NUMBER, "id": "1", "type": "button", "button": button})).await;
+    assert_eq!(state_and_reason(&fixture.send("ada", "whatsapp").await), "failed unsubscribed");
+    assert_eq!(fixture.send("ada", "parcel").await.state, "accepted");
+    let components = json!([
+        {"type": "header", "parameters": [{"type": "image", "image": {"link": "https://shop.example/ada.jpg"}}]},
+        {"type": "button", "sub_type": "url", "index": "1", "parameters": [{"type": "text", "text": "of/ada"}]},
+    ]);
+    assert_eq!(body(&whatsapp.take_requests()[0])["template"]["components"], components);
+    post("user_preferences", json!({"wa_id": NUMBER, "category": "marketing_messages", "value": "resume"})).await;
+    assert_eq!(fixture.send("ada", "whatsapp").await.state, "accepted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_sees_what_the_provider_has_stripped() {
+    let accounts = [FakeAccount::start("postmark").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    fixture.add_customer("ada", &accounts[0], &json!({})).await;
+    let email = json!({
+        "FromFull": {"Email": "ada@example.org"},
+        "StrippedTextReply": "See below.",
+        "TextBody": "See below.\n> Which size?\nSize 42",
+        "Attachments": [{"Name": "photo.jpg", "Content": "AAAA"}],
+    });
+    ProviderWebhook::signed(&accounts[0], "", &email).deliver(&fixture).await;
+    let shown = fixture.operator.run("conversation show ada").await;
+    assert!(shown.contains("Size 42") && shown.contains("attachment: photo.jpg"), "{shown}");
+    assert_eq!(fixture.replies("ada").await[0]["text"], "See below.");
 }

@@ -266,15 +266,23 @@ impl RecipeTest<'_> {
         let email = format!("{name}@example.org");
         let phone = name.bytes().take(4).fold("1".to_owned(), |digits, byte| format!("{digits}{byte}"));
         let from = if recipe.channel == ChannelKind::Email { &email } else { &phone };
-        let Some(reply) = ProviderWebhook::reply(self.account, from, "Thank you, and stop by") else { return };
+        let text = "Thank you, and stop by";
+        let Some(reply) = ProviderWebhook::reply(self.account, from, text) else { return };
         self.fixture
             .add_customer(&customer, self.account, &json!({"email": email, "phone": format!("+{phone}")}))
             .await;
         assert!(self.is_reached(&customer).await);
+        if let Some(content) = self.account.sample_response("received") {
+            self.account.script([content.clone(), content]);
+        }
         reply.deliver(self.fixture).await;
         reply.deliver(self.fixture).await;
+        let fetched = self.account.take_requests();
+        assert!(fetched.iter().all(|request| request.line.starts_with("GET /emails/receiving/5676-")), "{fetched:?}");
         let [response] = &self.fixture.replies(&customer).await[..] else { panic!("{name}: one event") };
-        let text = if *name == "resend" { "" } else { "Thank you, and stop by" };
+        if ["sendgrid", "mailgun", "resend"].contains(name) {
+            assert_eq!(response["attachments"], json!(["cat.png"]), "{name}");
+        }
         assert_eq!([&response["type"], &response["provider"], &response["text"]], [recipe.channel.name(), name, text]);
         assert!(self.fixture.newest(&customer).await.reply_time.is_some(), "{name}");
     }

@@ -21,9 +21,11 @@ entry: {event: CHANNEL}
 steps: [{id: ask, message: {channel: CHANNEL, template: how, ask: {question: effort, scale: [1, 7]}}}]
 "#;
 
+/// Two messages for each event, because a customer cannot have a whole page of enrolments at once.
 const NOISE: &str = "{kind: Channel, id: bell, type: inbox}\n---\n{kind: Template, id: noise, text: Noise}\n---\n\
     {kind: Journey, id: noise, category: transactional, entry: {event: Noise, key: event.properties.number}, \
-    steps: [{id: tell, message: {channel: bell, template: noise}}]}";
+    steps: [{id: tell, message: {channel: bell, template: noise}}, \
+    {id: again, message: {channel: bell, template: noise}}]}";
 
 async fn answers(fixture: &ProviderFixture) -> Vec<Value> {
     let request = json!({"customer_id": "ada"}).to_string();
@@ -52,7 +54,7 @@ async fn only_the_first_confirmed_link_answers() {
         assert_eq!(fixture.visit(1, forged, &["--data", ""]).await.status, 404);
     }
     fixture.operator.apply(NOISE).await;
-    let noise = (0..110)
+    let noise = (0..55)
         .map(|number| tests::events::track("ada", &format!("noise {number}"), "Noise", &json!({"number": number})));
     fixture.operator.client().ingest(noise.collect()).await;
     let listed = async || fixture.operator.run("message list --customer ada --limit 0").await.lines().count();

@@ -2,6 +2,8 @@
 //! node, and a publish, a split, a `kill -9` and a restore come between the two changes. Without `BATON_FULL`, the
 //! channels take turns.
 
+mod mailboxes;
+
 use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, stream};
 use serde_json::json;
@@ -31,6 +33,19 @@ enum OptOutRoute {
     Bounce,
     Stop,
 }
+
+const ROUTES: [OptOutRoute; 10] = [
+    OptOutRoute::None,
+    OptOutRoute::TopicEvent,
+    OptOutRoute::AllTopicsEvent,
+    OptOutRoute::ConsentEvent,
+    OptOutRoute::Support,
+    OptOutRoute::Link,
+    OptOutRoute::ImportedList,
+    OptOutRoute::Complaint,
+    OptOutRoute::Bounce,
+    OptOutRoute::Stop,
+];
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Change {
@@ -85,6 +100,7 @@ async fn no_forbidden_message_arrives_and_every_permitted_one_does() {
         RecipientFixture::with_settings(&format!("{settings}\n{}", archive_settings(&archive)), WELCOME).await;
     let mut cases = cases();
     let begin = async |case: &mut Case| {
+        shop.ingest([case.new_address(), consent(&case.id, "granted"), event(&case.id, "Signed Up", &json!({}))]).await;
         case.opt_out(&shop).await;
         case.change(&shop, case.changes[0]).await;
     };
@@ -113,20 +129,8 @@ fn cases() -> Vec<Case> {
         Change::ErasureAndReturn,
         Change::OptIn,
     ];
-    let routes = [
-        OptOutRoute::None,
-        OptOutRoute::TopicEvent,
-        OptOutRoute::AllTopicsEvent,
-        OptOutRoute::ConsentEvent,
-        OptOutRoute::Support,
-        OptOutRoute::Link,
-        OptOutRoute::ImportedList,
-        OptOutRoute::Complaint,
-        OptOutRoute::Bounce,
-        OptOutRoute::Stop,
-    ];
     let mut cases = Vec::new();
-    for route in routes {
+    for route in ROUTES {
         let channels = match route {
             OptOutRoute::Stop => &CHANNELS[1..3],
             OptOutRoute::ImportedList | OptOutRoute::Complaint | OptOutRoute::Bounce => &CHANNELS[..4],
@@ -168,9 +172,8 @@ impl Case {
             .map(|event| pb::Event { historical, ..event })
     }
 
-    async fn opt_out(&mut self, shop: &RecipientFixture) {
-        shop.ingest([self.new_address(), consent(&self.id, "granted"), event(&self.id, "Signed Up", &json!({}))]).await;
-        let Self { id, channel, address, .. } = &*self;
+    async fn opt_out(&self, shop: &RecipientFixture) {
+        let Self { id, channel, address, .. } = self;
         let offer = async || shop.trigger(id, &format!("offer-{channel}")).await.remove(0);
         let (method, request) = match self.route {
             OptOutRoute::None => return,
@@ -223,13 +226,7 @@ impl Case {
                 shop.until_merged(&old, &self.id).await;
             }
             Change::ErasureAndReturn => {
-                let request = pb::EraseCustomerRequest {
-                    customer_id: self.id.clone(),
-                    by: "sam".to_owned(),
-                    reason: "asked".to_owned(),
-                    ..Default::default()
-                };
-                shop.client.ask(request, async |node, request| node.customers().erase(request).await).await.unwrap();
+                shop.erase(&self.id).await;
                 shop.call("Customer/Allow", &json!({"customer_id": self.id, "by": "sam"})).await;
                 shop.ingest([self.new_address()]).await;
                 shop.ingest(self.opt_in(true)).await;

@@ -113,12 +113,12 @@ impl RecipientFixture {
 
     /// Returns the reasons of the warnings.
     pub async fn ingest(&self, events: impl Into<Vec<pb::Event>>) -> Vec<String> {
-        let warnings = |answer| match answer {
-            Answer::Accepted(accepted) => accepted.warnings,
-            Answer::Duplicate => Vec::new(),
+        let warnings = |(answer, warnings)| match answer {
+            Answer::Accepted(_) | Answer::Duplicate => warnings,
             other => panic!("{other:?}"),
         };
-        self.client.ingest(events.into()).await.into_iter().flat_map(warnings).map(|warning| warning.reason).collect()
+        let results = self.client.ingest_with_warnings(events.into()).await;
+        results.into_iter().flat_map(warnings).map(|warning: pb::EventWarning| warning.reason).collect()
     }
 
     /// A customer who has consented, with the address `ID@example.org`.
@@ -142,6 +142,16 @@ impl RecipientFixture {
     pub async fn customer(&self, id: &str) -> Option<pb::Customer> {
         let request = pb::GetCustomerRequest { customer_id: id.to_owned(), ..Default::default() };
         self.client.ask(request, async |node, request| node.customers().get(request).await).await.ok()
+    }
+
+    pub async fn erase(&self, id: &str) -> pb::EraseCustomerResponse {
+        let request = pb::EraseCustomerRequest {
+            customer_id: id.to_owned(),
+            by: "sam".to_owned(),
+            reason: "asked".to_owned(),
+            ..Default::default()
+        };
+        self.client.ask(request, async |node, request| node.customers().erase(request).await).await.unwrap()
     }
 
     /// Calls a method such as `Customer/Merge`, which must succeed.

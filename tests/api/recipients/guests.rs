@@ -33,7 +33,8 @@ async fn a_guest_gets_their_own_receipt_and_nothing_of_the_customer() {
             event("anonymous:v7", name, &json!({"mark": "guest"})),
             &json!({"email": "guest@example.org", "copy": ""}),
         );
-        assert_eq!(shop.ingest([order]).await, ["guest"]);
+        let warnings: &[&str] = if name == "receipt-sms" { &["not_sent", "guest"] } else { &["guest"] };
+        assert_eq!(shop.ingest([order]).await, warnings);
         shop.received("owner", "guest").await;
     }
     let received = shop.received_so_far("guest");

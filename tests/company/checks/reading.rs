@@ -36,10 +36,12 @@ const LISTINGS: &[&str] = &[
     "customer explain ada --journey cart-reminder",
     "customer find cleo@new.example",
     "customer get ben",
+    "customer merge --subscribers --dry-run",
     "customer timeline ben",
     "erasure list",
     "erasure show erased",
     "event names",
+    "fan-out list",
     "feed list",
     "get journey receipt",
     "image list",
@@ -97,6 +99,13 @@ pub(crate) async fn call_every_method_and_tool(company: &Company) {
         for method in ["CustomerService/Export", "JourneyService/Simulate"] {
             company.call(method, json!({"customer_id": customer})).await;
         }
+    }
+    for fan_out in items(&company.call("FanOutService/List", json!({})).await["fan_outs"]) {
+        company.call("FanOutService/Get", json!({"id": fan_out["id"]})).await;
+    }
+    for message in items(&company.call("MessageService/List", json!({"customer_id": "ada"})).await["messages"]) {
+        let id = json!({"customer_id": "ada", "message_id": message["id"]});
+        assert_eq!(company.call("MessageService/Get", id).await["state"], message["state"]);
     }
     let follow = pb::ReadFeedRequest { consumer: "warehouse".to_owned(), ..Default::default() };
     let mut batches = FeedServiceClient::new(company.channel.clone()).follow(follow).await.unwrap().into_inner();

@@ -5,8 +5,9 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use serde_json::{Value, json};
 use tests::events::identify;
+use tests::waiting::eventually;
 
-use crate::company::Company;
+use crate::company::{Company, text};
 
 /// The customers who fill carts.
 const SHOPPERS: [&str; 6] = ["ada", "ben", "cleo", "dev", "eva", "finn"];
@@ -79,17 +80,37 @@ pub(crate) async fn announce_a_parcel_on_every_channel(company: &mut Company) {
     let code =
         json!({"customer_id": "ada", "template": "login-code", "idempotency_key": "1", "properties": {"code": "4711"}});
     assert_eq!(company.call("MessageService/Send", code.clone()).await["duplicate"], false);
-    assert_eq!(company.call("MessageService/Send", code).await["duplicate"], true);
+    let repeated = company.call("MessageService/Send", code).await;
+    assert_eq!((&repeated["duplicate"], &repeated["warnings"]), (&json!(true), &Value::Null));
     company.advance_hours(1).await;
+    let sent = company.call("MessageService/Get", json!({"customer_id": "ada", "message_id": repeated["message_id"]}));
+    assert_eq!(sent.await["state"], "accepted");
 
     let key = inbox_key(company).await;
     let message = company.call("InboxService/List", json!({"inbox_key": key})).await["messages"][0].take();
     company.call("InboxService/Update", json!({"inbox_key": key, "seen": [message["id"]]})).await;
     company.providers.record_inbox_message("ada", &message);
+    assert!(company.visit("/inbox/preferences", &["--oauth2-bearer", text(&key)]).await.contains("subscribed"));
+}
+
+/// Two shoppers wait for a tea. The warehouse announces it, and then tries too late to take that back.
+pub(crate) async fn restock_a_tea(company: &mut Company) {
+    for (shopper, name, tea) in
+        [("ada", "Tea Wished", "sencha"), ("ben", "Tea Sold Out", "sencha"), ("eva", "Tea Wished", "assam")]
+    {
+        company.track(shopper, name, json!({"tea": tea})).await;
+    }
+    let event = json!({"message_id": "sencha-is-back", "type": "EVENT_TYPE_TRACK", "name": "Tea Restocked"});
+    let started = company.call("FanOutService/Start", json!({"list": "waiting:sencha", "event": event})).await;
+    let state = async |method: &str| company.call(method, json!({"id": started["id"]})).await["state"].take();
+    eventually("all are told", async || (state("FanOutService/Get").await == "done").then_some(())).await;
+    assert_eq!(state("FanOutService/Cancel").await, "done");
+    company.advance_hours(1).await;
+    assert_eq!(company.providers.deliveries_of("back-in-stock").len(), 2);
 }
 
 pub(crate) async fn inbox_key(company: &Company) -> Value {
-    company.call("InboxService/CreateKey", json!({"customer_id": "ada"})).await["inbox_key"].take()
+    company.call("InboxService/CreateKey", json!({"customer_id": "ada", "preferences": true})).await["inbox_key"].take()
 }
 
 fn choose_shoppers(company: &mut Company) -> Vec<&'static str> {

@@ -29,6 +29,23 @@ pub(crate) async fn answer_a_complaint(company: &mut Company) {
     company.act("ApprovalService/Decide", answer).await;
 }
 
+/// A stranger writes to the office's mail server, which also passes on the bounce of someone else's email.
+pub(crate) async fn answer_a_stranger(company: &mut Company) {
+    let stranger = "stranger@example.com";
+    let question = format!("From: {stranger}\nContent-Type: text/html\n\n<p>Do you sell <b>matcha</b>?</p>");
+    for email in [question.as_str(), "From: MAILER-DAEMON@example.com\n\n<cleo@example.com>: 550 No such user"] {
+        company.visit("/providers/office?password=open", &["--data-raw", email]).await;
+    }
+    let thread = company.call("ConversationService/Get", json!({"customer_id": stranger})).await;
+    assert_eq!(thread["entries"][0]["text"], "Do you sell matcha?");
+    let answer = json!({"customer_id": stranger, "revision": thread["conversation"]["revision"], "text": "We do."});
+    company.act("ConversationService/Reply", answer).await;
+    company.advance_hours(1).await;
+    assert_eq!(company.providers.last("baton:reply", stranger).text, "We do.");
+    let providers = company.call("MessageService/ListProviders", json!({})).await;
+    assert_eq!(providers["providers"][2]["unmatched"][0]["reason"], "no_reference");
+}
+
 /// Three receipts fail. Support retries two, drops one, and sends one a second time.
 pub(crate) async fn repair_failed_messages(company: &mut Company) {
     for (status, state, remedy) in [(500, "dead", "Drop"), (500, "dead", "Retry"), (422, "failed", "Retry")] {
@@ -68,4 +85,16 @@ pub(crate) async fn tidy_up_customers(company: &mut Company) {
     let is_merged =
         async || (company.act("CustomerService/Merge", merge.clone()).await["state"] == "merged").then_some(());
     eventually("the merge has finished", is_merged).await;
+}
+
+/// A reader who came from a wrong file opens an account.
+pub(crate) async fn unite_a_reader_and_their_account(company: &mut Company) {
+    company.cli.run("cluster settings --merge-subscribers on").await;
+    let contacts = [json!({"email": "lead@example.com", "subscribed": true})];
+    company.act("ContactService/Import", json!({"contacts": contacts, "name": "leads.csv"})).await;
+    company.ingest(vec![identify("lead", "account", &json!({"email": "lead@example.com"}))]).await;
+    let account = async || company.call("CustomerService/Get", json!({"customer_id": "lead"})).await;
+    eventually("the account has the consent", async || account().await["consents"].is_array().then_some(())).await;
+    company.cli.run("suppression undo leads.csv --reason wrong").await;
+    assert!(account().await["consents"].is_null());
 }

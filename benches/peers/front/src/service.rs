@@ -48,7 +48,7 @@ impl<P: Peer> EventService for Front<P> {
             let answer = if is_new {
                 EventResult::Accepted(pb::Accepted::default())
             } else {
-                EventResult::Duplicate(pb::Duplicate {})
+                EventResult::Duplicate(pb::Duplicate::default())
             };
             pb::EventResult { result: Some(answer) }
         });

@@ -1,4 +1,4 @@
-//! Builds the index from addresses, such as email addresses, to customers.
+//! Builds the index from addresses, lists and groups to customers.
 //!
 //! Once a row marks the index as started, every decision maintains it. Existing customers are backfilled page by page,
 //! straight from storage. That row also records the progress, so the next leader maintains the index and continues the
@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_model::format::DataFormat;
-use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, AddressIndexProgress};
@@ -25,6 +24,9 @@ const PAGE_SIZE: usize = 512;
 /// The wait while leadership is transferred.
 const TRANSFER_PAUSE: Duration = Duration::from_millis(200);
 
+/// How often the leader checks whether the cluster's data format allows the backfill of lists and groups.
+const FORMAT_POLL: Duration = Duration::from_millis(500);
+
 impl ShardActor {
     /// Resumes from the stored progress when this node activates the shard. `None` means that the index was never
     /// started.
@@ -37,8 +39,7 @@ impl ShardActor {
         context.writes_address_index.set(indexed.is_some());
         match indexed {
             None => self.begin_address_index(context, ctx),
-            Some(AddressIndexProgress::UpTo(last)) => self.index_next_page(context, last, ctx),
-            Some(AddressIndexProgress::Complete) => {}
+            Some(progress) => self.index_next_page(context, progress, ctx),
         }
     }
 
@@ -53,10 +54,17 @@ impl ShardActor {
         self.write_index_page(context, Vec::new(), AddressIndexProgress::UpTo(None), ctx);
     }
 
-    fn index_next_page(&mut self, context: &Rc<ShardContext>, after: Option<CustomerId>, ctx: &mut Context<Self>) {
-        let replica = Arc::clone(&self.ports.replica);
-        let read = read_rows_ahead(replica, move |rows| records::index_addresses(rows, after, PAGE_SIZE));
+    fn index_next_page(&mut self, context: &Rc<ShardContext>, progress: AddressIndexProgress, ctx: &mut Context<Self>) {
+        if progress == AddressIndexProgress::Complete || !self.is_current_epoch(context) {
+            return;
+        }
         let context = Rc::clone(context);
+        if progress.has_all_addresses() && context.format() < DataFormat::FAN_OUTS {
+            ctx.run_later(FORMAT_POLL, move |actor, ctx| actor.index_next_page(&context, progress, ctx));
+            return;
+        }
+        let replica = Arc::clone(&self.ports.replica);
+        let read = read_rows_ahead(replica, move |rows| records::index_addresses(rows, progress, PAGE_SIZE));
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| match flatten_read(read) {
             _ if !actor.is_current_epoch(&context) => {}
             Ok((rows, indexed)) => actor.write_index_page(&context, rows, indexed, ctx),
@@ -81,10 +89,8 @@ impl ShardActor {
         }
         rows.push(records::address_index_progress_write(Some(&indexed)));
         let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
-            if let (CommandOutcome::Applied(..), AddressIndexProgress::UpTo(last)) = (outcome, indexed)
-                && actor.is_current_epoch(&written_in)
-            {
-                actor.index_next_page(&written_in, last, ctx);
+            if let CommandOutcome::Applied(..) = outcome {
+                actor.index_next_page(&written_in, indexed, ctx);
             }
         });
         self.push_rows(rows, reply);

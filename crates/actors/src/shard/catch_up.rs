@@ -141,7 +141,7 @@ impl ShardActor {
             if let CommandOutcome::Applied(CommandResponse::Ingest(verdict @ IngestVerdict::Accepted), _) = &mut outcome
                 && actor.catch_up_progress.remember(hash)
             {
-                *verdict = IngestVerdict::Duplicate;
+                *verdict = IngestVerdict::Duplicate(None);
             }
             reply(actor, ctx, outcome);
         });

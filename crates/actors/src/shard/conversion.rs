@@ -86,6 +86,7 @@ impl ShardActor {
             _ if !actor.is_current_epoch(&context) => {}
             _ if actor.transfers.is_in_progress() => Self::convert_later(&context, pass, TRANSFER_PAUSE, ctx),
             Ok((customers, None)) if customers.is_empty() && pass.found == 0 => {
+                tracing::info!(shard = %actor.shard, "all customers of the shard are in format 9 or later");
                 context.conversion.set(ConversionState::Done);
                 actor.write_row(&context, records::converted_write(), ctx);
             }

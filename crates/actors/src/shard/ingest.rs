@@ -269,10 +269,8 @@ fn event_result(outcome: CommandOutcome) -> EventOutcome {
     match outcome {
         CommandOutcome::Applied(CommandResponse::Ingest(result), position) => match result {
             IngestVerdict::Accepted => EventOutcome::Accepted(position.into()),
-            IngestVerdict::Warned(warning) => {
-                EventOutcome::Accepted(EventAcceptance { position, warnings: vec![warning] })
-            }
-            IngestVerdict::Duplicate => EventOutcome::Duplicate,
+            IngestVerdict::Warned(warnings) => EventOutcome::Accepted(EventAcceptance { position, warnings }),
+            IngestVerdict::Duplicate(warning) => EventOutcome::Duplicate(warning),
             IngestVerdict::Rejected(rejection) => rejected(rejection),
         },
         CommandOutcome::Applied(CommandResponse::Erased(tombstone), _) => {

@@ -20,7 +20,7 @@ fn set_emails(fixture: &Fixture, emails: impl IntoIterator<Item = (String, Value
 
 fn customers_with_email(fixture: &Fixture, email: &str) -> Vec<String> {
     let address = LookupAddress::new(AddressKind::Email, email).unwrap();
-    records::customers_with_address(&fixture.replica.rows(), &address, 10, false)
+    records::customers_with_address(&fixture.replica.rows(), &address, 10, records::HolderFilter::default())
         .unwrap()
         .iter()
         .map(ToString::to_string)
@@ -29,7 +29,10 @@ fn customers_with_email(fixture: &Fixture, email: &str) -> Vec<String> {
 
 fn until_indexed(fixture: &Fixture) {
     fixture.until("all are indexed", || {
-        records::address_index_progress(&fixture.replica.rows()).unwrap() == Some(AddressIndexProgress::Complete)
+        records::address_index_progress(&fixture.replica.rows())
+            .unwrap()
+            .as_ref()
+            .is_some_and(AddressIndexProgress::has_all_addresses)
     });
 }
 

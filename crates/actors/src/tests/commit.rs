@@ -58,7 +58,7 @@ fn a_duplicate_waits_for_the_batch_of_its_original() {
     assert!(!retried.is_finished());
     fixture.replica.resume_applying();
     assert!(matches!(fixture.wait(original).unwrap()[..], [EventOutcome::Accepted(_)]));
-    assert_eq!(fixture.wait(retried).unwrap(), [EventOutcome::Duplicate]);
+    assert_eq!(fixture.wait(retried).unwrap(), [EventOutcome::Duplicate(None)]);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn resending_an_event_resolves_an_unknown_outcome() {
         assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Unknown]);
         fixture.until_epoch_after(old);
         let retried = fixture.ingest(&[("ana", "m1")]);
-        assert_eq!(retried == [EventOutcome::Duplicate], again_is_duplicate, "{fault:?}: {retried:?}");
+        assert_eq!(retried == [EventOutcome::Duplicate(None)], again_is_duplicate, "{fault:?}: {retried:?}");
         let sends = fixture.until_attempts(1);
         assert!(sends.iter().all(|delivery| delivery.send_id == sends[0].send_id));
     }

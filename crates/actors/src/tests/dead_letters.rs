@@ -21,7 +21,7 @@ fn a_decision_that_panics_becomes_a_dead_letter() {
     assert_eq!(reason.code, ReasonCode::Internal);
     assert!(reason.detail.contains("dead letter"), "{}", reason.detail);
     assert!(matches!(fixture.ingest(&[("bob", "m1")])[..], [EventOutcome::Accepted(_)]));
-    assert_eq!(trigger_panic(), [EventOutcome::Duplicate]);
+    assert_eq!(trigger_panic(), [EventOutcome::Duplicate(None)]);
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn queued_calls_start_in_order() {
         other => panic!("{other:?}"),
     });
     assert!(accepted.is_sorted(), "{accepted:?}");
-    assert_eq!(*repeat, EventOutcome::Duplicate);
+    assert_eq!(*repeat, EventOutcome::Duplicate(None));
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn small_calls_overtake_a_large_one_unless_they_share_a_customer() {
         panic!("both calls should be accepted")
     };
     assert!(overtaking.position.seq < large.position.seq);
-    assert_eq!(same_customer, EventOutcome::Duplicate);
+    assert_eq!(same_customer, EventOutcome::Duplicate(None));
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn only_idle_customers_are_evicted_and_they_reload_unchanged() {
     fixture.replica.resume_applying();
     fixture.wait(call).unwrap();
     fixture.until("ana is evicted", || fixture.shard.status().active_customers == 0);
-    assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Duplicate]);
+    assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Duplicate(None)]);
     assert_eq!(fixture.courier.log().len(), 1);
 }
 
@@ -230,11 +230,11 @@ fn a_rule_sees_the_whole_history_of_a_customer_in_memory() {
     }
     assert_eq!(fixture.observer.read_count(), 1, "ana has stayed in memory");
     for known in [0, 50] {
-        assert_eq!(fixture.ingest_all(vec![paid(known)]), [EventOutcome::Duplicate]);
+        assert_eq!(fixture.ingest_all(vec![paid(known)]), [EventOutcome::Duplicate(None)]);
         assert_eq!(fixture.observer.read_count(), 2, "older events are read once and then kept");
     }
     let left = fixture.ingest_all(vec![named_event("ana", "last", "Left"), paid(1)]);
-    assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate]), "{left:?}");
+    assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate(_)]), "{left:?}");
     fixture.until_attempts(1);
     assert_eq!(fixture.observer.read_count(), 2);
 }
@@ -249,10 +249,10 @@ fn a_rule_sees_the_whole_history_of_a_reloaded_customer() {
         fixture.ingest_all((first..first + 20).map(paid).collect());
         until_evicted();
     }
-    assert_eq!(fixture.ingest_all(vec![paid(0)]), [EventOutcome::Duplicate]);
+    assert_eq!(fixture.ingest_all(vec![paid(0)]), [EventOutcome::Duplicate(None)]);
     until_evicted();
     let left = fixture.ingest_all(vec![named_event("ana", "last", "Left"), paid(1)]);
-    assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate]), "{left:?}");
+    assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate(_)]), "{left:?}");
     fixture.until_attempts(1);
 }
 
@@ -280,5 +280,5 @@ fn customers_are_evicted_under_memory_pressure_and_reload_unchanged() {
     fixture.until("the status reports memory pressure", || fixture.shard.status().memory_pressure);
     fixture.until_settled();
     fixture.until("most are evicted", || (1..10).contains(&fixture.shard.status().active_customers));
-    assert!(fixture.ingest(&events).iter().all(|result| *result == EventOutcome::Duplicate));
+    assert!(fixture.ingest(&events).iter().all(|result| *result == EventOutcome::Duplicate(None)));
 }

@@ -106,7 +106,7 @@ fn the_third_panic_parks_only_that_customer() {
     assert_parked(&fixture, "ana");
     assert_eq!(
         trigger_panic(&fixture, "ana", "r1"),
-        EventOutcome::Duplicate,
+        EventOutcome::Duplicate(None),
         "an event whose decision failed still counts as a duplicate"
     );
     assert!(

@@ -42,7 +42,10 @@ fn the_next_leader_uses_up_to_date_cached_customers_without_reads() {
     let results = fixture.ingest(&[("ana", "m4"), ("eve", "m2")]);
     assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
     assert_eq!(fixture.observer.read_count(), read);
-    assert_eq!(fixture.ingest(&[("ana", "m3"), ("eve", "m1")]), [EventOutcome::Duplicate, EventOutcome::Duplicate]);
+    assert_eq!(
+        fixture.ingest(&[("ana", "m3"), ("eve", "m1")]),
+        [EventOutcome::Duplicate(None), EventOutcome::Duplicate(None)]
+    );
     let read = fixture.observer.read_count();
     fixture.ingest(&[("ben", "m2")]);
     assert_eq!(fixture.observer.read_count(), read + 1, "ben had no new event, so he was not cached");
@@ -143,7 +146,10 @@ fn a_transfer_leaves_all_active_customers_cached() {
     let results = fixture.ingest(&[("ana", "m3"), ("ben", "m2")]);
     assert!(results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{results:?}");
     assert_eq!(fixture.observer.read_count(), read);
-    assert_eq!(fixture.ingest(&[("ana", "m2"), ("ben", "m1")]), [EventOutcome::Duplicate, EventOutcome::Duplicate]);
+    assert_eq!(
+        fixture.ingest(&[("ana", "m2"), ("ben", "m1")]),
+        [EventOutcome::Duplicate(None), EventOutcome::Duplicate(None)]
+    );
 }
 
 #[test]

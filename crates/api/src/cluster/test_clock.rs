@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use baton_control::clock::TestClock;
-use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
@@ -48,7 +47,7 @@ impl ClusterService {
             let done = |_| Ok(pb::AdvanceClockResponse {});
             self.forwarder.query_all_leaders(deadline, &request_for(to, false), step(to, false), there, done).await
         };
-        if self.system.topology().merge.mode != MergeMode::Off {
+        if self.system.topology().merge.is_enabled() {
             // Merges end before time moves on either shard. One that waits for an attempt needs the second round.
             let now = self.clock.now().min(to);
             advance_shards(now).await?;

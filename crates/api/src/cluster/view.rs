@@ -106,6 +106,7 @@ impl ClusterService {
             delivery_warnings: [
                 self.vitals.warnings(),
                 self.providers.warnings(),
+                self.providers.inbound_warnings(self.definitions.newest().current()),
                 self.syncs.warnings(),
                 self.feed.warnings(),
                 self.conversations.warnings(),

@@ -1,13 +1,16 @@
 //! Parses a request to import contacts.
 
+use baton_control::suppression::SuppressionList;
 use baton_customer::ImportedConsent;
 use baton_journey::definitions::Definitions;
 use baton_model::address::{AddressKind, LookupAddress, is_email};
 use baton_model::printable::one_line;
-use baton_model::profile::Subscription;
-use baton_model::suppression::SuppressionCause;
-use baton_model::taxonomy::Taxonomy;
+use baton_model::profile::{Profile, Subscription};
+use baton_model::suppression::{CanonicalAddress, SuppressionCause};
+use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
+use baton_model::value::Fields;
 use baton_rpc::request::{RequestError, invalid_field, parse_optional_timestamp};
+use baton_wire::fields;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
@@ -15,7 +18,15 @@ const SOURCE_CHARS_MAX: usize = 200;
 
 /// A contact without its id and traits, whose problems must not prevent an opt-out.
 pub(super) struct ParsedContact {
-    pub(super) email: LookupAddress,
+    /// The email address, or else the phone number.
+    pub(super) address: LookupAddress,
+    pub(super) canonical: CanonicalAddress,
+    /// The address as a new customer gets it.
+    pub(super) text: String,
+    pub(super) has_declined: bool,
+    pub(super) declined_channels: Vec<ChannelKind>,
+    /// The contact's phone number on each of those channels.
+    pub(super) declined_numbers: Vec<CanonicalAddress>,
     pub(super) is_subscribed: bool,
     pub(super) opt_outs: Vec<SuppressionCause>,
     pub(super) update_time: Option<Timestamp>,
@@ -24,8 +35,31 @@ pub(super) struct ParsedContact {
 }
 
 impl ParsedContact {
-    pub(super) fn parse(contact: &pb::Contact) -> Result<Self, RequestError> {
-        let email = LookupAddress::new(AddressKind::Email, &contact.email).filter(|email| is_email(email.as_str()));
+    pub(super) fn parse(contact: &pb::Contact, list: &SuppressionList) -> Result<Self, RequestError> {
+        let number_on = |kind| {
+            let profile = Profile { traits: traits_of(contact).ok()?, ..Profile::default() };
+            Some(list.destination_of(&Channel::placeholder(kind), &profile)?.address)
+        };
+        let (kind, text, canonical) = if let Some(number) =
+            contact.email.is_empty().then(|| number_on(ChannelKind::Sms)).flatten()
+        {
+            (AddressKind::Phone, number.text.clone(), Some(number))
+        } else {
+            let email = contact.email.trim().to_lowercase();
+            let destination = list.destination(ChannelKind::Email, &email, &Fields::new()).filter(|_| is_email(&email));
+            (AddressKind::Email, email, destination.map(|destination| destination.address))
+        };
+        let (address, canonical) = LookupAddress::new(kind, &text).zip(canonical).ok_or_else(|| {
+            invalid_field("email", "expected one address, such as `ada@example.org`, or the trait `phone`")
+        })?;
+        let channel =
+            |name: &String| [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == name);
+        let declined_channels: Vec<_> = contact
+            .declined_channels
+            .iter()
+            .map(channel)
+            .collect::<Option<_>>()
+            .ok_or_else(|| invalid_field("declined_channels", "expected `sms` or `whatsapp`"))?;
         let causes = [SuppressionCause::Unsubscribe, SuppressionCause::Complaint, SuppressionCause::Bounce];
         let opt_outs: Vec<_> =
             causes.into_iter().filter(|cause| contact.opt_outs.iter().any(|name| name == cause.name())).collect();
@@ -36,7 +70,12 @@ impl ParsedContact {
             ));
         }
         Ok(Self {
-            email: email.ok_or_else(|| invalid_field("email", "expected one address, such as `ada@example.org`"))?,
+            address,
+            canonical,
+            text,
+            has_declined: contact.declined,
+            declined_numbers: declined_channels.iter().copied().filter_map(number_on).collect(),
+            declined_channels,
             is_subscribed: contact.subscribed && opt_outs.is_empty(),
             opt_outs,
             update_time: parse_optional_timestamp("update_time", contact.update_time)?,
@@ -46,16 +85,25 @@ impl ParsedContact {
     }
 }
 
-/// Parses the consent that the request's subscribers give. A default is used only where there is no choice.
+pub(super) fn traits_of(contact: &pb::Contact) -> Result<Fields, String> {
+    if contact.traits_json.is_empty() {
+        return Ok(Fields::new());
+    }
+    Ok(fields::pack_json(&contact.traits_json).map_err(|error| format!("traits: {error}"))?.to_fields())
+}
+
+/// Parses the consent that the request's contacts give or decline. A default is used only where there is no choice, and
+/// only subscribers need one.
 pub(super) fn parse_consent(
     request: &pb::ImportContactsRequest,
     definitions: &Definitions,
 ) -> Result<ImportedConsent, RequestError> {
-    if !request.contacts.iter().any(|contact| contact.subscribed) {
+    let is_needed = request.contacts.iter().any(|contact| contact.subscribed);
+    if !is_needed && !request.contacts.iter().any(|contact| contact.declined) {
         return Ok(ImportedConsent::default());
     }
     let Taxonomy { topics, purposes, .. } = &definitions.taxonomy;
-    if purposes.is_empty() {
+    if purposes.is_empty() && is_needed {
         return Err(invalid_field(
             "purposes",
             "subscribers consent to a purpose, but none is published: publish a `Purpose`, or name your list in the console's first steps",
@@ -75,10 +123,18 @@ pub(super) fn parse_consent(
             &request.purposes,
             purposes.keys().cloned().collect(),
             purposes.keys().cloned().collect(),
+            is_needed,
         )?,
-        topics: choose("topics", &request.topics, topics.keys().cloned().collect(), opt_in.cloned().collect())?,
+        topics: choose(
+            "topics",
+            &request.topics,
+            topics.keys().cloned().collect(),
+            opt_in.cloned().collect(),
+            is_needed,
+        )?,
         source: one_line(&source, SOURCE_CHARS_MAX),
         time: None,
+        import: None,
     })
 }
 
@@ -88,6 +144,7 @@ fn choose<Id: ToString>(
     named: &[String],
     mut published: Vec<Id>,
     candidates: Vec<Id>,
+    is_needed: bool,
 ) -> Result<Vec<Id>, RequestError> {
     let known: Vec<_> = published.iter().map(Id::to_string).collect();
     if let Some(unknown) = named.iter().find(|name| !known.contains(name)) {
@@ -96,12 +153,12 @@ fn choose<Id: ToString>(
             format!("`{}` is not published: expected one of {}", one_line(unknown, 100), known.join(", ")),
         ));
     }
-    if named.is_empty() && candidates.len() > 1 {
+    if named.is_empty() && candidates.len() > 1 && is_needed {
         return Err(invalid_field(
             field,
             format!("name those that the subscribers agreed to, out of {}", known.join(", ")),
         ));
     }
     published.retain(|id| named.contains(&id.to_string()));
-    Ok(if named.is_empty() { candidates } else { published })
+    Ok(if named.is_empty() && candidates.len() == 1 { candidates } else { published })
 }

@@ -8,11 +8,13 @@ use baton_customer::ImportedConsent;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
+use baton_model::format::DataFormat;
+use baton_model::identity::{IdentityStatus, MATCHED_BY};
 use baton_model::permission::{self, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
-use baton_model::suppression::SuppressionCause;
+use baton_model::suppression::ImportId;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_model::time::to_millis;
@@ -24,13 +26,14 @@ use baton_ports::record_store::Records;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
 use baton_storage::records::{ReadRowError, erasures, has_customer, merged_into, profile_of};
-use baton_wire::fields;
 use baton_wire::pb::v1::{self as pb, ContactChange};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 
-use super::request::{ParsedContact, parse_consent};
+use super::request::{ParsedContact, parse_consent, traits_of};
 use super::{ContactService, skipped};
+
+const TAGS: &str = "tags";
 
 /// What a shard stores under a customer id.
 enum StoredCustomer {
@@ -38,6 +41,7 @@ enum StoredCustomer {
     Profile {
         profile: Box<Profile>,
         exists: bool,
+        was_erased: bool,
     },
     Alias(CustomerId),
     Erased,
@@ -49,6 +53,9 @@ struct ContactUpdate {
     customer: CustomerId,
     contact: ParsedContact,
     exists: bool,
+    /// This id was erased, and is allowed again.
+    was_erased: bool,
+    is_matched_by_address: bool,
     /// The profile, with the contact's traits applied.
     profile: Profile,
     /// The traits that have changed.
@@ -62,7 +69,8 @@ impl ContactService {
         &self,
         request: &pb::ImportContactsRequest,
     ) -> Result<pb::ImportContactsResponse, RpcError> {
-        let now = self.0.clock.now();
+        let import = (self.0.system.format() >= DataFormat::SUBSCRIBERS).then(|| ImportId::from_name(&request.name));
+        let consent = ImportedConsent { import, ..parse_consent(request, self.0.definitions.newest().current())? };
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut updates = Vec::new();
         let mut opt_outs = Vec::new();
@@ -75,30 +83,39 @@ impl ContactService {
                     results[index] = skipped("the customer does not exist".to_owned());
                     results[index].set_change(ContactChange::NotFound);
                 }
-                StoredCustomer::Profile { mut profile, exists } => {
-                    let contact = ParsedContact::parse(&request.contacts[index])?;
-                    let opt_out = address_to_unsubscribe(
-                        &profile,
-                        &contact,
-                        request.contacts[index].declined && has_only_imported_consent(&profile, &request.purposes),
-                    )
-                    .and_then(|email| self.opt_out(email, SuppressionCause::Unsubscribe, &contact, request));
-                    match self.apply_traits(&mut profile, &contact, &request.contacts[index].traits_json, now) {
+                StoredCustomer::Profile { mut profile, exists, was_erased } => {
+                    let row = &request.contacts[index];
+                    let contact = ParsedContact::parse(row, &self.0.list)?;
+                    let own = self.opt_outs_of_customer(&profile, &contact, &consent, request);
+                    opt_outs.extend(self.opt_outs_of_number(&profile, &contact, request));
+                    let old_tags = tags(&profile.traits).to_vec();
+                    match self.apply_traits(&mut profile, &contact, row, request.add_tags) {
                         Ok(traits) => {
-                            updates.push(ContactUpdate { index, customer, contact, exists, profile: *profile, traits });
+                            results[index].tags_removed =
+                                old_tags.iter().map(|tag| u32::from(!tags(&profile.traits).contains(tag))).sum();
+                            updates.push(ContactUpdate {
+                                index,
+                                customer,
+                                contact,
+                                exists,
+                                was_erased,
+                                is_matched_by_address: row.matched_by_address,
+                                profile: *profile,
+                                traits,
+                            });
                         }
-                        Err(_) if opt_out.is_some() => results[index].set_change(ContactChange::Unchanged),
+                        Err(_) if !own.is_empty() => results[index].set_change(ContactChange::Unchanged),
                         Err(problem) => results[index] = skipped(problem),
                     }
-                    results[index].opted_out = opt_out.is_some();
-                    opt_outs.extend(opt_out);
+                    results[index].opted_out = !own.is_empty();
+                    opt_outs.extend(own);
                 }
             }
             results[index].customer_id = customer_id;
         }
 
         let effects = self.0.list.import(opt_outs, &request.name, request.dry_run).await.map_err(ClusterError::from)?;
-        self.apply(updates, request, &mut results).await?;
+        self.apply(updates, &consent, request, &mut results).await?;
         let suppressed = effects.into_iter().map(|effect| u32::from(effect == ImportEffect::Activated)).sum();
         Ok(pb::ImportContactsResponse { suppressed, results, ..Default::default() })
     }
@@ -107,39 +124,51 @@ impl ContactService {
     async fn apply(
         &self,
         updates: Vec<ContactUpdate>,
+        consent: &ImportedConsent,
         request: &pb::ImportContactsRequest,
         results: &mut [pb::ContactResult],
     ) -> Result<(), RpcError> {
         let library = self.0.definitions.newest();
-        let consent = parse_consent(request, library.current())?;
         let now = self.0.clock.now();
         let taxonomy = &library.current().taxonomy;
-        let channel = taxonomy
-            .channels
-            .values()
-            .find(|channel| channel.kind == ChannelKind::Email)
-            .cloned()
-            .unwrap_or_else(|| Channel::placeholder(ChannelKind::Email));
-        let addresses = updates.iter().map(|update| self.0.list.addresses_of(&channel, &update.profile)).collect();
+        let [email, sms] = [ChannelKind::Email, ChannelKind::Sms].map(|kind| {
+            taxonomy
+                .channels
+                .values()
+                .find(|channel| channel.kind == kind)
+                .cloned()
+                .unwrap_or_else(|| Channel::placeholder(kind))
+        });
+        let channel_of =
+            |update: &ContactUpdate| if update.contact.canonical.kind == email.kind { &email } else { &sms };
+        let addresses =
+            updates.iter().map(|update| self.0.list.addresses_of(channel_of(update), &update.profile)).collect();
         let listed = self.0.list.listed(addresses).await.map_err(ClusterError::from)?;
         let mut events = Vec::new();
         for (mut update, listed) in updates.into_iter().zip(listed) {
             let result = &mut results[update.index];
+            if let Some(problem) = update.obstacle(&listed) {
+                *result = pb::ContactResult { customer_id: update.customer.to_string(), ..skipped(problem.to_owned()) };
+                continue;
+            }
             let mut new_consent = ImportedConsent::default();
             if update.contact.is_subscribed {
-                new_consent = update.record_consent(&consent, now);
-                let permitted = update.permissions(&consent, &channel, &listed, taxonomy);
+                new_consent = update.record_consent(consent, now);
+                let permitted = update.permissions(consent, channel_of(&update), &listed, taxonomy);
                 result.opted_out = permitted.contains(&false);
                 // The consent would still permit other channels.
                 if !permitted.contains(&true) {
                     new_consent = ImportedConsent::default();
                 }
             }
-            if update.traits.is_empty() && new_consent.is_empty() {
+            let is_unclaimed =
+                update.profile.identity.is_provisional() || update.profile.identity == IdentityStatus::Unclaimed;
+            if update.traits.is_empty() && new_consent.is_empty() && !(is_unclaimed && update.claims_address()) {
                 result.set_change(ContactChange::Unchanged);
             } else {
                 result.set_change(if update.exists { ContactChange::Updated } else { ContactChange::Created });
-                events.push((update.index, update.into_event(&new_consent)));
+                let index = update.index;
+                events.extend(update.into_events(&new_consent).map(|event| (index, event)));
             }
         }
         if !request.dry_run {
@@ -183,15 +212,18 @@ impl ContactService {
         &self,
         profile: &mut Profile,
         contact: &ParsedContact,
-        json: &str,
-        now: Timestamp,
+        row: &pb::Contact,
+        adds_tags: bool,
     ) -> Result<Fields, String> {
-        let mut traits = if json.is_empty() {
-            Fields::new()
-        } else {
-            fields::pack_json(json).map_err(|error| format!("traits: {error}"))?.to_fields()
-        };
-        traits.insert("email".to_owned(), contact.email.as_str().into());
+        let now = self.0.clock.now();
+        let kind = contact.address.kind();
+        let mut traits = traits_of(row)?;
+        traits.insert(kind.name().to_owned(), contact.text.as_str().into());
+        let added = tags(&traits).iter().filter(|tag| adds_tags && !tags(&profile.traits).contains(tag));
+        let all_tags = Value::List(tags(&profile.traits).iter().chain(added).cloned().collect());
+        if adds_tags && traits.contains_key(TAGS) {
+            traits.insert(TAGS.to_owned(), all_tags);
+        }
         let is_address = |name: &str| {
             AddressKind::ALL
                 .into_iter()
@@ -201,13 +233,17 @@ impl ContactService {
             *value != Value::Null && profile.traits.get(name) != Some(value) && !is_address(name)
         });
         profile.update_traits(&traits, contact.update_time.map_or(now, |time| to_millis(time).min(now)));
+        if adds_tags && traits.get(TAGS).is_some_and(|all| profile.traits.get(TAGS) != Some(all)) {
+            profile.update_traits(traits.iter().filter(|(name, _)| *name == TAGS), now);
+        }
         traits.retain(|name, value| profile.traits.get(name) == Some(value));
 
-        let canonical =
-            |email: &str| self.0.list.destination(ChannelKind::Email, email, &Fields::new()).map(|it| it.address);
-        let known = profile.traits.get("email").and_then(Value::as_str).unwrap_or_default();
-        if known != contact.email.as_str() && canonical(known) != canonical(contact.email.as_str()) {
-            return Err("the customer's email address has changed, and an import does not replace it".to_owned());
+        let known = || self.0.list.destination_of(&Channel::placeholder(contact.canonical.kind), profile);
+        if profile.text_trait(kind.name()) != Some(&contact.text)
+            && known().is_none_or(|known| known.address != contact.canonical)
+        {
+            let what = if kind == AddressKind::Email { "email address" } else { "phone number" };
+            return Err(format!("the customer's {what} has changed, and an import does not replace it"));
         }
         if !traits.is_empty() && profile.weight() > Profile::WEIGHT_MAX {
             return Err(format!("the profile would exceed {} bytes: leave out some columns", Profile::WEIGHT_MAX));
@@ -219,7 +255,7 @@ impl ContactService {
         let (indexes, events): (Vec<_>, Vec<_>) = events.into_iter().unzip();
         for (index, outcome) in indexes.into_iter().zip(self.0.events.ingest(events, ParkedEventPolicy::Retry).await) {
             let (change, problem) = match outcome {
-                EventOutcome::Accepted(_) | EventOutcome::Duplicate => continue,
+                EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) => continue,
                 EventOutcome::Rejected { reason, .. } if reason.code != ReasonCode::Merged => {
                     (ContactChange::Skipped, reason.to_string())
                 }
@@ -274,37 +310,65 @@ impl ContactUpdate {
         permitted
     }
 
-    fn into_event(self, consent: &ImportedConsent) -> IngestEvent {
-        let event = Event {
-            message_id: uuid::Uuid::new_v4().simple().to_string().parse().expect("a UUID is an id"),
-            former_message_id: None,
-            kind: EventKind::Identify,
-            name: "identify".parse().expect("the name is valid"),
-            client_timestamp: self.contact.update_time.map(|time| time.to_string()),
-            timestamp: self.contact.update_time,
-            sent_at: None,
-            historical: true,
-            properties: EncodedFields::default(),
-            context: consent.to_context(),
-            traits: self.traits,
-        };
-        IngestEvent { customer: self.customer, event }
+    /// Why a contact without an id must be skipped. An erased person's row makes no new customer, and does not go to an
+    /// account that has the same address.
+    fn obstacle(&self, listed: &RecipientSuppressions) -> Option<&'static str> {
+        let has_returned = self.was_erased || (self.exists && self.customer.may_be_provisional());
+        if !self.is_matched_by_address {
+            None
+        } else if !has_returned && listed.own.iter().any(|record| record.is_erased) {
+            Some("a customer with this address was erased: if they have returned, give the row their id")
+        } else {
+            (!self.exists && !self.customer.may_be_provisional())
+                .then_some("the phone number has no country code: add it, or a column with the country")
+        }
+    }
+
+    /// Whether the row states the email address together with the customer's id.
+    fn claims_address(&self) -> bool {
+        !self.is_matched_by_address && self.contact.address.kind() == AddressKind::Email
+    }
+
+    /// Tags that are added get an event of their own if the file is older than the customer's tags.
+    fn into_events(mut self, consent: &ImportedConsent) -> impl Iterator<Item = IngestEvent> {
+        let mut context = consent.to_context();
+        if self.is_matched_by_address || self.claims_address() {
+            context = context.with(MATCHED_BY, if self.is_matched_by_address { "address" } else { "id" }.into());
+        }
+        let timestamp = self.contact.update_time;
+        let are_tags_newer = timestamp.is_some() && timestamp < self.profile.trait_time(TAGS);
+        let tags = are_tags_newer.then(|| self.traits.remove(TAGS)).flatten().map(|tags| Event {
+            traits: Fields::from_iter([(TAGS.to_owned(), tags)]),
+            ..historical_identify(ImportedConsent::default().to_context())
+        });
+        let client_timestamp = timestamp.map(|time| time.to_string());
+        let event = Event { client_timestamp, timestamp, traits: self.traits, ..historical_identify(context) };
+        std::iter::once(event).chain(tags).map(move |event| IngestEvent { customer: self.customer.clone(), event })
     }
 }
 
-/// The customer's address, if the contact has opted out under another one, or takes back an imported consent.
-fn address_to_unsubscribe<'p>(profile: &'p Profile, contact: &ParsedContact, has_declined: bool) -> Option<&'p str> {
-    let email = profile.traits.get("email")?.as_str()?;
-    let has_moved = LookupAddress::new(AddressKind::Email, email).as_ref() != Some(&contact.email);
-    let has_opted_out = contact.opt_outs.iter().any(|cause| *cause != SuppressionCause::Bounce);
-
-    ((has_moved && has_opted_out) || (has_declined && !has_opted_out)).then_some(email)
+pub(super) fn historical_identify(context: EncodedFields) -> Event {
+    Event {
+        message_id: uuid::Uuid::new_v4().simple().to_string().parse().expect("a UUID is an id"),
+        former_message_id: None,
+        kind: EventKind::Identify,
+        name: "identify".parse().expect("the name is valid"),
+        client_timestamp: None,
+        timestamp: None,
+        sent_at: None,
+        historical: true,
+        properties: EncodedFields::default(),
+        context,
+        traits: Fields::new(),
+    }
 }
 
-/// Whether the customer consents to one of the purposes, or to any if none is named, and has stated nothing themselves.
-fn has_only_imported_consent(profile: &Profile, purposes: &[String]) -> bool {
-    profile.consents.keys().any(|id| purposes.is_empty() || purposes.contains(&id.to_string()))
-        && profile.consents.values().all(|consent| consent.authority == permission::StatementBasis::Undated)
+fn tags(traits: &Fields) -> &[Value] {
+    match traits.get(TAGS) {
+        Some(Value::List(tags)) => tags,
+        None | Some(Value::Null) => &[],
+        Some(single) => std::slice::from_ref(single),
+    }
 }
 
 fn read_stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Result<StoredCustomer, ReadRowError> {
@@ -312,10 +376,15 @@ fn read_stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Re
         return Ok(StoredCustomer::Alias(primary));
     }
     if has_customer(records, id)? {
-        return Ok(StoredCustomer::Profile { profile: Box::new(profile_of(records, id)?), exists: true });
+        return Ok(StoredCustomer::Profile {
+            profile: Box::new(profile_of(records, id)?),
+            exists: true,
+            was_erased: false,
+        });
     }
     let mut profile = Box::<Profile>::default();
-    if let Some(tombstone) = erasures::tombstone(records, erasure)? {
+    let tombstone = erasures::tombstone(records, erasure)?;
+    if let Some(tombstone) = &tombstone {
         if tombstone.allowed.is_none() && tombstone.expiry.is_none() {
             return Ok(StoredCustomer::Erased);
         }
@@ -323,5 +392,5 @@ fn read_stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Re
             profile.record(statement);
         }
     }
-    Ok(StoredCustomer::Profile { profile, exists: false })
+    Ok(StoredCustomer::Profile { profile, exists: false, was_erased: tombstone.is_some() })
 }

@@ -35,7 +35,7 @@ impl ConversationService {
         let event_id = event.message_id.clone();
         let duplicate = match customers.command(id.clone(), CustomerCommand::Ingest(Box::new(event))).await? {
             CommandResponse::Ingest(IngestVerdict::Accepted) => false,
-            CommandResponse::Ingest(IngestVerdict::Duplicate) => true,
+            CommandResponse::Ingest(IngestVerdict::Duplicate(_)) => true,
             CommandResponse::Refused(reason) => return Err(QueryError::Conversation { reason }.into()),
             CommandResponse::Unknown | CommandResponse::Ingest(_) => return Err(no_conversation(&id).into()),
             other => return Err(QueryError::internal(format!("unexpected response to the command: {other:?}")).into()),
@@ -63,7 +63,20 @@ impl ConversationService {
             // With another revision the actor finds either a duplicate or a conflict, and that is what the caller must
             // learn.
             AgentAction::Reply if request.revision == conversation.revision => {
-                let route = choose_route(self.routes(customer).await?, request)?;
+                let own = self.routes(customer, None).await?;
+                let is_chosen = |route: &pb::ReplyRoute| request.to.is_empty() || route.address == request.to;
+                let route = if own.iter().any(is_chosen) || request.to.is_empty() {
+                    choose_route(own.into_iter().filter(is_chosen).collect(), request)?
+                } else {
+                    let routes: Vec<_> =
+                        self.unverified_routes(customer).await?.into_iter().filter(is_chosen).collect();
+                    if routes.is_empty() {
+                        let reason = "is not an address of this conversation: expected one that the thread lists";
+                        return Err(invalid_field("to", reason).into());
+                    }
+                    texts.push(("to", request.to.clone()));
+                    choose_route(routes, request)?
+                };
                 if route.channel_type == "email" {
                     texts.extend(self.email_properties(customer, &route.channel, &request.sender_name).await);
                 }
@@ -127,14 +140,14 @@ fn choose_route(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -
 
 /// The same action at the same revision has the same id, which makes calls safe to repeat.
 fn action_event(action: AgentAction, request: &pb::ConversationAction, properties: Fields) -> Event {
-    let pb::ConversationAction { customer_id, revision, by, text, channel, .. } = request;
+    let pb::ConversationAction { customer_id, revision, by, text, channel, to, .. } = request;
     let hash = Sha256::digest(
         [
             action.event_name(),
             customer_id,
             &revision.to_string(),
             by,
-            channel,
+            &[channel.as_str(), to].concat(),
             &request.cancel_waiting.to_string(),
             text,
         ]

@@ -1,9 +1,10 @@
 //! Where a reply can go, and the headers that continue an email's thread.
 
-use baton_model::conversation::{CHANNEL_TYPES, WHATSAPP_WINDOW, channel_type_of, is_automatic};
+use baton_model::conversation::{CHANNEL_TYPES, WHATSAPP_WINDOW, channel_type_of, is_automatic, unverified_sender};
 use baton_model::email_reply::{message_ids, reply_subject};
 use baton_model::history::StoredEvent;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
+use baton_model::profile::Profile;
 use baton_model::send::OutboundMessage;
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::errors::ClusterError;
@@ -14,10 +15,32 @@ use baton_wire::pb::v1 as pb;
 use super::ConversationService;
 use super::view::ConversationView;
 
+/// How many addresses of unverified messages are offered.
+const UNVERIFIED_ADDRESSES_MAX: usize = 3;
+
 impl ConversationService {
+    /// Returns the routes to the latest addresses from which unverified messages came.
+    pub(super) async fn unverified_routes(&self, customer: &ConversationView) -> Result<Vec<pb::ReplyRoute>, RpcError> {
+        let mut addresses = Vec::new();
+        for address in customer.events.iter().rev().filter_map(|event| unverified_sender(event)) {
+            if addresses.len() < UNVERIFIED_ADDRESSES_MAX && !addresses.contains(&address) {
+                addresses.push(address);
+            }
+        }
+        let mut routes = Vec::new();
+        for address in addresses {
+            routes.extend(self.routes(customer, Some(address)).await?);
+        }
+        Ok(routes)
+    }
+
     /// Returns the channels on which an agent can reply. Those of the type on which the customer last wrote come first,
-    /// led by the one that last reached the customer.
-    pub(super) async fn routes(&self, customer: &ConversationView) -> Result<Vec<pb::ReplyRoute>, RpcError> {
+    /// led by the one that last reached the customer. With `other_email`, they lead to that address instead.
+    pub(super) async fn routes(
+        &self,
+        customer: &ConversationView,
+        other_email: Option<&str>,
+    ) -> Result<Vec<pb::ReplyRoute>, RpcError> {
         let library = self.messages.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let conversation = customer.conversation.clone();
@@ -36,15 +59,23 @@ impl ConversationService {
         list.catch_up().await.map_err(ClusterError::from)?;
         let mut routes = Vec::new();
         for channel in channels {
-            let Some(address) = channel.address(&customer.profile) else { continue };
-            let addresses = list.addresses_of(channel, &customer.profile);
+            let other = other_email.map(|address| {
+                let name = channel.address_trait().filter(|_| channel.kind == ChannelKind::Email);
+                Profile {
+                    traits: name.map(|name| (name.to_owned(), address.into())).into_iter().collect(),
+                    ..Profile::default()
+                }
+            });
+            let profile = other.as_ref().unwrap_or(&customer.profile);
+            let Some(address) = channel.address(profile) else { continue };
+            let addresses = list.addresses_of(channel, profile);
             let listed = list
                 .read(move |records, hasher| hasher.listed(records, &addresses))
                 .await
                 .map_err(ClusterError::from)?;
             let recipient = ContactTarget {
                 channel,
-                person: Some(CustomerRecipient { id: &customer.id, profile: &customer.profile }),
+                person: Some(CustomerRecipient { id: &customer.id, profile }),
                 suppressions: &listed,
             };
             let has_window = channel.kind == ChannelKind::Whatsapp;

@@ -1,10 +1,13 @@
 //! The thread of a conversation, which is put together from the customer's events and messages.
 
-use baton_model::conversation::{AgentAction, CHANNEL_TYPES, channel_type_of, is_automatic, is_cancellable, labels_of};
+use baton_model::conversation::{
+    AgentAction, CHANNEL_TYPES, channel_type_of, is_automatic, is_cancellable, labels_of, unverified_sender,
+};
 use baton_model::email_reply::strip_quotations;
 use baton_model::history::StoredEvent;
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
+use baton_model::value::Value;
 use baton_rpc::page;
 use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
@@ -51,7 +54,8 @@ impl ConversationService {
             conversation: Some(conversation),
             entries,
             earlier_page_token,
-            routes: self.routes(&customer).await?,
+            routes: self.routes(&customer, None).await?,
+            unverified_routes: self.unverified_routes(&customer).await?,
             waiting_messages,
             payload,
         })
@@ -103,7 +107,13 @@ fn entry_of(customer: &ConversationView, event: &StoredEvent) -> pb::ThreadEntry
         Some(AgentAction::Note) => "note",
         Some(AgentAction::Close) => "closed",
         None => {
+            // A provider that strips quotations may also strip the answers between them.
+            let written = event.properties.text("full_text").map_or(written, str::to_owned);
             let text = strip_quotations(&written);
+            let attachments = match event.properties.get("attachments") {
+                Some(Value::List(names)) => names.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+                _ => Vec::new(),
+            };
             return pb::ThreadEntry {
                 r#type: "received".to_owned(),
                 channel_type: channel_type_of(event).unwrap_or_default().to_owned(),
@@ -111,6 +121,8 @@ fn entry_of(customer: &ConversationView, event: &StoredEvent) -> pb::ThreadEntry
                 text,
                 labels: labels_of(event),
                 automatic: is_automatic(&event.properties),
+                attachments,
+                unverified_address: unverified_sender(event).unwrap_or_default().to_owned(),
                 ..entry
             };
         }
@@ -120,6 +132,7 @@ fn entry_of(customer: &ConversationView, event: &StoredEvent) -> pb::ThreadEntry
         author: property("agent"),
         channel_type: property("type"),
         text: written + &property("reason"),
+        unverified_address: property("to"),
         message: customer.message_of(&event.message_id),
         ..entry
     }

@@ -21,7 +21,7 @@ use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field};
 use baton_rpc::status::RpcError;
 use baton_storage::records::{
-    AddressIndexProgress, ReadRowError, address_index_progress, customers_with_address, profile_of,
+    AddressIndexProgress, HolderFilter, ReadRowError, address_index_progress, customers_with_address, profile_of,
 };
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
@@ -33,7 +33,7 @@ use tonic::Status;
 use super::CustomerService;
 
 /// How long a lookup that this node makes for its own use waits for the other nodes.
-const INTERNAL_CALL_MAX: Duration = Duration::from_secs(2);
+pub(crate) const INTERNAL_CALL_MAX: Duration = Duration::from_secs(2);
 
 /// The customers who have one address: the first [`AddressHolders::MAX`] by id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl CustomerService {
     pub(crate) async fn find_all(&self, addresses: Vec<LookupAddress>) -> Result<Vec<AddressHolders>, String> {
         let mut all = Vec::with_capacity(addresses.len());
         for some in addresses.chunks(PAGE_SIZE_MAX) {
-            let found = self.holders(some, false, CallDeadline::after(INTERNAL_CALL_MAX)).await;
+            let found = self.holders(some, HolderFilter::default(), CallDeadline::after(INTERNAL_CALL_MAX)).await;
             all.extend(found.map_err(|failure| Status::from(failure).message().to_owned())?);
         }
         Ok(all)
@@ -72,11 +72,15 @@ impl CustomerService {
     pub(crate) async fn holders(
         &self,
         addresses: &[LookupAddress],
-        include_former: bool,
+        HolderFilter { include_former, skip_unverified }: HolderFilter,
         deadline: CallDeadline,
     ) -> Result<Vec<AddressHolders>, RpcError> {
-        let request =
-            pb::FindCustomersRequest { workspace: 0, include_former, addresses: addresses.iter().map(to_pb).collect() };
+        let request = pb::FindCustomersRequest {
+            workspace: 0,
+            include_former,
+            skip_unverified,
+            addresses: addresses.iter().map(to_pb).collect(),
+        };
         let found = self.find_within(&self.forwarder.for_new_call(), &request, deadline).await?;
         Ok(found.holders.iter().map(|holders| AddressHolders(ids(holders))).collect())
     }
@@ -100,16 +104,15 @@ impl CustomerService {
             forwarder.check_searched(|shard| searched.contains(&shard.0))?;
             Ok(response(&all, searched.into_iter().collect()))
         };
+        let filter = HolderFilter { include_former: request.include_former, skip_unverified: request.skip_unverified };
         let there = method!(CustomerServiceClient::find);
-        forwarder
-            .query_all_leaders(deadline, request, self.find_here(addresses, request.include_former), there, merge)
-            .await
+        forwarder.query_all_leaders(deadline, request, self.find_here(addresses, filter), there, merge).await
     }
 
     async fn find_here(
         &self,
         addresses: Vec<LookupAddress>,
-        include_former: bool,
+        filter: HolderFilter,
     ) -> Result<pb::FindCustomersResponse, RpcError> {
         self.system.check_format(DataFormat::ADDRESS_INDEX)?;
         let led = self.customers.led();
@@ -120,9 +123,12 @@ impl CustomerService {
             let addresses = Arc::clone(&addresses);
             let list = Arc::clone(&self.list);
             let search = move |records: &dyn Records| {
-                let holders =
-                    || addresses.iter().map(|lookup| lookup.holders(records, &list, include_former)).collect();
-                (address_index_progress(records)? == Some(AddressIndexProgress::Complete)).then(holders).transpose()
+                let holders = || addresses.iter().map(|lookup| lookup.holders(records, &list, filter)).collect();
+                address_index_progress(records)?
+                    .as_ref()
+                    .is_some_and(AddressIndexProgress::has_all_addresses)
+                    .then(holders)
+                    .transpose()
             };
             async move {
                 let found: Option<Vec<_>> = served.read(search).await?;
@@ -166,12 +172,17 @@ impl AddressLookup {
         &self,
         records: &dyn Records,
         list: &SuppressionList,
-        include_former: bool,
+        filter: HolderFilter,
     ) -> Result<Vec<CustomerId>, ReadRowError> {
-        let mut holders = customers_with_address(records, &self.written, AddressHolders::MAX, include_former)?;
+        let mut holders = customers_with_address(records, &self.written, AddressHolders::MAX, filter)?;
         let Some(canonical) = &self.canonical else { return Ok(holders) };
         for spelling in &self.spellings {
-            for customer in customers_with_address(records, spelling, AddressHolders::MAX, false)? {
+            for customer in customers_with_address(
+                records,
+                spelling,
+                AddressHolders::MAX,
+                HolderFilter { include_former: false, ..filter },
+            )? {
                 // The same national digits are another number in another country.
                 let theirs =
                     list.destination_of(&Channel::placeholder(canonical.kind), &profile_of(records, &customer)?);

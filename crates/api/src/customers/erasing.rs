@@ -5,6 +5,7 @@
 
 mod inventory;
 mod list;
+mod same_address;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -50,20 +51,14 @@ impl CustomerService {
         customer: CustomerId,
         by: &AuditActor,
     ) -> Result<pb::EraseCustomerResponse, RpcError> {
-        // An alias, or an id that waits to become one, refers to its primary, whose erasure covers all ids of the
-        // person.
-        let id = customer.clone();
-        let identity = self.customers.read(&customer, move |records| identity_of(records, &id)).await?;
-        if let Some((into, _)) = identity.claimed_by
-            && Box::pin(self.is_merging(&into, &customer)).await?
-        {
-            return Err(QueryError::Merged { into }.into());
-        }
+        self.refer_to_primary(&customer).await?;
         let is_preview = request.dry_run;
         if !is_preview {
             Box::pin(self.refuse_address(&customer)).await?;
             Box::pin(self.claim_stored_visitors(&customer)).await?;
         }
+        let pb::EraseCustomerResponse { erased_subscribers, remaining_customers, .. } =
+            Box::pin(self.erase_same_address(&request, &customer, by)).await?;
         let response = self.erase_id(request, by.owner()?, &customer, None, &RetainedState::default(), None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
             return Err(ClusterError::unavailable(
@@ -71,7 +66,20 @@ impl CustomerService {
             )
             .into());
         }
-        Ok(response)
+        Ok(pb::EraseCustomerResponse { erased_subscribers, remaining_customers, ..response })
+    }
+
+    /// An alias, or an id that waits to become one, refers to its primary, whose erasure or export covers all ids of
+    /// the person.
+    pub(super) async fn refer_to_primary(&self, customer: &CustomerId) -> Result<(), RpcError> {
+        let id = customer.clone();
+        let identity = self.customers.read(customer, move |records| identity_of(records, &id)).await?;
+        if let Some((into, _)) = identity.claimed_by
+            && Box::pin(self.is_merging(&into, customer)).await?
+        {
+            return Err(QueryError::Merged { into }.into());
+        }
+        Ok(())
     }
 
     /// Begins the merges of the sign-ins that a catch-up has only stored, so that the erasure covers those visitors.
@@ -211,6 +219,9 @@ impl CustomerService {
             // The unreadable rows may have had an opt-out.
             tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("the id is valid"), now);
             self.delete_derived_rows(customer).await?;
+        }
+        if !customer.is_visitor() && tombstone.kept.statements("").next().is_some() {
+            self.mark_emails_as_erased(&found.profile).await?;
         }
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.
         let mut for_list = tombstone.clone();

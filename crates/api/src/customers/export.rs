@@ -55,10 +55,7 @@ impl CustomerService {
         request: pb::ExportCustomerRequest,
         customer: CustomerId,
     ) -> Result<pb::ExportCustomerResponse, RpcError> {
-        if !request.page_token.is_empty() {
-            // The token names the primary, so an alias must be referred to it first.
-            self.customers.read(&customer, |_| Ok(())).await?;
-        }
+        self.refer_to_primary(&customer).await?;
         let list = format!("export {customer}");
         let shard = self.customers.shard_of(&customer);
         let id = customer.clone();
@@ -88,7 +85,8 @@ impl CustomerService {
                 ExportCursor::Aliases(..) => ExportPage::default(),
             };
             let profile = known.sections().profile.clone();
-            let aliases = known.sections().identity.aliases.clone();
+            let identity = known.sections().identity;
+            let aliases: Vec<_> = identity.aliases.iter().chain(&identity.claims).cloned().collect();
             Ok(Some((page, profile, aliases, has_customer(records, &id)?)))
         };
         let ((mut page, mut next), profile, aliases, is_known) =

@@ -1,11 +1,14 @@
 //! Builds the overview of a customer's current state.
 
-use baton_customer::{Customer, Enrolment, MergeCause, MergeClaim, ParkedState, WaitState};
+use baton_customer::{Customer, Enrolment, MergeCause, MergeClaim, ParkedState, WaitState, identity_from_history};
 use baton_model::cap_usage::CapUsage;
+use baton_model::identity::IdentityStatus;
+use baton_model::permission::CustomerRecipient;
 use baton_model::text_id::CustomerId;
 use baton_model::time::zone_name;
+use baton_ports::record_store::Records;
 use baton_rpc::status::RpcError;
-use baton_storage::records::backlog;
+use baton_storage::records::{backlog, inputs};
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, message, profile};
 use baton_worker::customers::AgedRead;
@@ -24,6 +27,20 @@ impl CustomerService {
         let snapshot = self.customers.environment_snapshot();
         let mut response = customer_to_pb(&customer);
         response.staleness = age.map(staleness_to_pb);
+        let person = CustomerRecipient { id: &id, profile: customer.sections().profile };
+        response.permissions = self.permissions(&[person]).await.unwrap_or_default().concat();
+        if person.profile.identity != IdentityStatus::Unknown {
+            person.profile.identity.name().clone_into(&mut response.identity);
+        } else if request.overview {
+            let id = id.clone();
+            let profile = person.profile.clone();
+            let read = move |records: &dyn Records| {
+                let mut history = inputs(records, &id, u64::MAX, usize::MAX)?;
+                history.reverse();
+                Ok(identity_from_history(&id, &profile, &history))
+            };
+            self.customers.read_at(level, customer.id(), read).await?.value.name().clone_into(&mut response.identity);
+        }
         if request.overview {
             let environment = snapshot.environment();
             response.name = customer.sections().profile.name();

@@ -1,19 +1,23 @@
-//! Segments and their members, put together from all nodes that lead a shard.
+//! Segments, and the members of segments, lists and groups, put together from all nodes that lead a shard.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::customer_set::CustomerSet;
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
+use baton_model::permission::CustomerRecipient;
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::value::Value;
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CALL_TIMEOUT_MAX;
-use baton_rpc::request::{check_workspace, invalid_field};
+use baton_rpc::request::{check_workspace, invalid_field, parse_customer_set};
 use baton_rpc::sharded_list::{self, ListCursor, ShardedPage};
 use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
-use baton_storage::records::{ReadRowError, members, profile_of, segment_sizes};
+use baton_storage::records::{
+    AddressIndexProgress, ReadRowError, address_index_progress, members, profile_of, segment_sizes, set_members,
+};
 use baton_wire::fields;
 use baton_wire::limits::encoded_bytes;
 use baton_wire::pb::v1 as pb;
@@ -33,6 +37,29 @@ const TRAITS_MAX: usize = 100;
 
 /// A page ends with the member who takes it over this size.
 const PAGE_BYTES_MAX: usize = 1 << 20;
+
+/// Whose members are listed.
+#[derive(Clone)]
+enum MemberSource {
+    Segment(SegmentId),
+    Set(CustomerSet),
+}
+
+impl MemberSource {
+    /// Reads up to `max` members of one shard, or `None` while its index is incomplete.
+    fn read(
+        &self,
+        records: &dyn Records,
+        after: Option<&CustomerId>,
+        max: usize,
+    ) -> Result<Option<Vec<CustomerId>>, ReadRowError> {
+        match self {
+            Self::Segment(segment) => members(records, segment, after, max).map(Some),
+            Self::Set(_) if address_index_progress(records)? != Some(AddressIndexProgress::Complete) => Ok(None),
+            Self::Set(set) => set_members(records, set, after, max).map(Some),
+        }
+    }
+}
 
 impl CustomerService {
     pub(super) async fn segments(
@@ -67,15 +94,18 @@ impl CustomerService {
         Ok(pb::ListSegmentsResponse { segments: published.into_iter().map(size).collect() })
     }
 
-    pub(super) async fn members(
+    pub(crate) async fn members(
         &self,
         request: Request<pb::ListMembersRequest>,
     ) -> Result<pb::ListMembersResponse, RpcError> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         check_workspace(request.get_ref().workspace)?;
-        let segment = SegmentId::new(&request.get_ref().segment).map_err(|error| invalid_field("segment", error))?;
-        check_segment(&self.definitions.newest(), &segment)?;
-        audit_export(&self.system, &request, "export members", format!("segment {segment}")).await?;
+        let source = self.member_source(request.get_ref())?;
+        let (subject, list) = match &source {
+            MemberSource::Segment(segment) => (format!("segment {segment}"), format!("members {segment}")),
+            MemberSource::Set(set) => (set.to_string(), format!("members\0{set}")),
+        };
+        audit_export(&self.system, &request, "export members", subject).await?;
         let request = request.into_inner();
         if request.trait_names.len() > TRAITS_MAX {
             return Err(invalid_field("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
@@ -83,7 +113,6 @@ impl CustomerService {
         if !request.trait_names.is_empty() {
             self.system.check_format(DataFormat::MEMBER_TRAITS)?;
         }
-        let list = format!("members {segment}");
         let initial_count = self.customers.system.topology().initial_shard_count();
         let after = sharded_list::cursor_from_token(&list, &request.page_token)?;
         let limit = page::size(request.page_size)?;
@@ -92,7 +121,7 @@ impl CustomerService {
             let (members, next_page_token) = page.into_items_and_token(&list);
             pb::ListMembersResponse { members, next_page_token }
         };
-        let here = async { Ok(response(self.members_here(&segment, &request.trait_names, after, limit).await?)) };
+        let here = async { Ok(response(self.members_here(&source, &request, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListMembersResponse>| {
             let cursor_of = |member: &pb::Member| {
                 let customer: CustomerId = member.customer_id.parse().ok()?;
@@ -106,13 +135,26 @@ impl CustomerService {
             .await
     }
 
+    fn member_source(&self, request: &pb::ListMembersRequest) -> Result<MemberSource, RpcError> {
+        if request.list.is_empty() && request.group_id.is_empty() {
+            let segment = SegmentId::new(&request.segment).map_err(|error| invalid_field("segment", error))?;
+            check_segment(&self.definitions.newest(), &segment)?;
+            return Ok(MemberSource::Segment(segment));
+        }
+        if !request.segment.is_empty() {
+            return Err(invalid_field("segment", "set only one of `segment`, `list` and `group_id`").into());
+        }
+        self.system.check_format(DataFormat::FAN_OUTS)?;
+        Ok(MemberSource::Set(parse_customer_set(&request.list, &request.group_id)?))
+    }
+
     async fn members_here(
         &self,
-        segment: &SegmentId,
-        traits: &[String],
+        source: &MemberSource,
+        request: &pb::ListMembersRequest,
         after: Option<ListCursor<u8>>,
         limit: usize,
-    ) -> Result<ShardedPage<u8, pb::Member>, QueryError> {
+    ) -> Result<ShardedPage<u8, pb::Member>, RpcError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut found: Vec<(ListCursor<u8>, pb::Member)> = Vec::new();
         for (initial, shards) in led_shards::by_initial_shard(&self.customers, first_shard)? {
@@ -120,24 +162,42 @@ impl CustomerService {
             let wanted = limit + 1 - found.len();
             for served in shards {
                 let shard = served.shard;
-                let segment = segment.clone();
-                let traits = traits.to_vec();
+                let source = source.clone();
+                let traits = request.trait_names.clone();
+                let include_permissions = request.include_permissions;
                 let behind = after.clone().filter(|cursor| cursor.0 == initial).map(|(_, customer, _)| customer);
                 let read = move |records: &dyn Records| {
                     let mut part = Vec::new();
+                    let mut profiles = Vec::new();
                     let mut bytes = 0;
-                    for customer in members(records, &segment, behind.as_ref(), wanted)? {
+                    let Some(customers) = source.read(records, behind.as_ref(), wanted)? else { return Ok(None) };
+                    for customer in customers {
                         let is_full = bytes > PAGE_BYTES_MAX;
                         let member = member(records, shard, &customer, &traits)?;
                         bytes += encoded_bytes(&member);
+                        if include_permissions {
+                            profiles.push(profile_of(records, &customer)?);
+                        }
                         part.push(((initial, customer, NO_SUBKEY), member));
                         if is_full {
                             break;
                         }
                     }
-                    Ok(part)
+                    Ok(Some((part, profiles)))
                 };
-                found.extend(served.read(read).await?);
+                let is_building = || QueryError::unavailable(shard, "its lists and groups are still being indexed");
+                let (mut part, profiles) = served.read(read).await?.ok_or_else(is_building)?;
+                if !profiles.is_empty() {
+                    let people: Vec<_> = part
+                        .iter()
+                        .zip(&profiles)
+                        .map(|(((_, id, _), _), profile)| CustomerRecipient { id, profile })
+                        .collect();
+                    for (permissions, (_, member)) in self.permissions(&people).await?.into_iter().zip(&mut part) {
+                        member.permissions = permissions;
+                    }
+                }
+                found.extend(part);
             }
             if found.len() > limit {
                 break;

@@ -178,15 +178,20 @@ impl PreviewContext {
         }
         let channel = self.channel(channel.as_ref(), sample.channels.first(), known.content.subject.is_some())?;
         let is_mail = channel.map_or(known.content.subject.is_some(), |channel| channel.kind == ChannelKind::Email);
+        let journey = sample.step.as_ref().and_then(|(id, _)| current.journeys.get(id));
+        let zone = if sample.to.is_some() {
+            journey.and_then(|journey| journey.timezone.as_ref()).unwrap_or(&environment.settings.fallback_zone).clone()
+        } else {
+            customer.explain_zone(journey.map(|journey| &journey.id), &environment)
+        };
         let profile = customer.sections().profile;
         let language = language.or_else(|| Language::from_profile(profile).filter(|_| sample.to.is_none()));
         let to = sample.to.or_else(|| Some(channel?.address(profile)?.into_owned())).unwrap_or_default();
         let id = Value::from(customer.id().as_str());
         let mut message =
             message_fields(channel, sample.step.as_ref().map(|(journey, step)| [journey.as_str(), step.as_str()]), at);
-        if let Some((journey, step)) =
-            sample.step.as_ref().and_then(|(id, step)| Some((current.journeys.get(id)?, step)))
-        {
+        message.extend(current.locale_fields(&zone));
+        if let Some((journey, (_, step))) = journey.zip(sample.step.as_ref()) {
             message.extend(journey.message_fields(step, |form| self.links.test_form_link(form)));
         }
         let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();

@@ -115,6 +115,7 @@ impl DefinitionService {
             epoch: Epoch(0),
             attempt: 1,
             customer_id: customer,
+            journey: None,
             channel: channel.clone(),
             category: Category::Transactional,
             device: None,

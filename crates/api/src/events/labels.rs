@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
-use baton_jobs::embeddings::{EmbeddingsEndpoint, EmbeddingsUnavailableError, check_model};
+use baton_jobs::embeddings::{EmbeddingsEndpoint, EmbeddingsUnavailableError, TextEmbeddings, check_model};
 use baton_journey::classifier::ClassifierDefinition;
 use baton_learning::FitTable;
 use baton_learning::classifier::embedding::{Centroids, ExampleSums, LabelDescriptions, LabelSimilarity};
@@ -55,22 +55,19 @@ impl<'c> Labeller<'c> {
         since: Instant,
     ) -> Vec<LabelResult> {
         let has_fit_of_words = matches!(self.table.as_deref(), Some(FitTable::Classifier(_)));
+        let mut all = Vec::new();
         let mut fallback = None;
         if let Some((endpoint, descriptions)) = endpoint.zip(self.labelling.descriptions.as_ref())
             && !has_fit_of_words
             && texts.iter().any(|text| !text.is_empty())
         {
-            match self.by_embeddings(texts, endpoint, descriptions, since).await {
-                Ok(labelled) => return labelled,
-                Err(cause) => fallback = Some(cause),
-            }
+            (all, fallback) = self.by_embeddings(texts, endpoint, descriptions, since).await;
         }
         let learned = match self.table.as_deref() {
             Some(FitTable::Classifier(learned) | FitTable::Embeddings { fallback: Some(learned), .. }) => Some(learned),
             _ => None,
         };
-        let mut all = Vec::new();
-        for text in texts {
+        for text in &texts[all.len()..] {
             all.push(LabelResult {
                 labels: self.labelling.label(learned, text),
                 fit: learned.map_or(0, |_| self.fit),
@@ -82,19 +79,25 @@ impl<'c> Labeller<'c> {
         all
     }
 
+    /// Labels the texts that the endpoint has embedded in time, which are the first ones. Also returns why not all.
     async fn by_embeddings(
         &self,
         texts: &[String],
         endpoint: &EmbeddingsEndpoint,
         descriptions: &LabelDescriptions,
         since: Instant,
-    ) -> Result<Vec<LabelResult>, EmbeddingsUnavailableError> {
+    ) -> (Vec<LabelResult>, Option<EmbeddingsUnavailableError>) {
         let written: Vec<_> = texts.iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
-        let (described, embeddings) = endpoint.embed_within_deadline(&written, descriptions, since).await?;
+        let (TextEmbeddings { described, embeddings }, cause) =
+            endpoint.embed_within_deadline(&written, descriptions, since).await;
+        if embeddings.is_empty() {
+            return (Vec::new(), cause);
+        }
         let examples = match self.table.as_deref() {
-            Some(FitTable::Embeddings { examples, .. }) => {
-                check_model(&examples.model, &described.model).map(|()| examples)?
-            }
+            Some(FitTable::Embeddings { examples, .. }) => match check_model(&examples.model, &described.model) {
+                Ok(()) => examples,
+                Err(cause) => return (Vec::new(), Some(cause)),
+            },
             _ => &ExampleSums::default(),
         };
         let centroids = Centroids::new(self.labelling, &described.embeddings, examples);
@@ -104,10 +107,9 @@ impl<'c> Labeller<'c> {
             model: Some(described.model.name.clone()),
             fallback: None,
         });
-        Ok(texts
-            .iter()
-            .map(|text| if text.is_empty() { LabelResult::default() } else { labelled.next().unwrap_or_default() })
-            .collect())
+        let results =
+            texts.iter().map_while(|text| if text.is_empty() { Some(LabelResult::default()) } else { labelled.next() });
+        (results.collect(), cause)
     }
 }
 

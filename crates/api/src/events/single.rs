@@ -11,16 +11,15 @@ use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventP
 use super::LocalEvents;
 
 impl LocalEvents {
-    /// Returns whether the event was a duplicate.
+    /// Returns the outcome of an event that was accepted, now or earlier.
     pub(crate) async fn ingest_one(
         &self,
         customer: &CustomerId,
         event: Event,
         parked: ParkedEventPolicy,
-    ) -> Result<bool, QueryError> {
+    ) -> Result<EventOutcome, QueryError> {
         match self.ingest(vec![IngestEvent { customer: customer.clone(), event }], parked).await.pop() {
-            Some(EventOutcome::Accepted(_)) => Ok(false),
-            Some(EventOutcome::Duplicate) => Ok(true),
+            Some(outcome @ (EventOutcome::Accepted(_) | EventOutcome::Duplicate(_))) => Ok(outcome),
             outcome => Err(self.rejection_error(outcome, customer)),
         }
     }

@@ -1,5 +1,5 @@
 //! Issues and verifies inbox keys. A key is a sealed token with its expiry and the inbox's customer. From data format
-//! 9, 0x00 and the time of issue follow.
+//! 9, 0x00 and the time of issue follow. A key that also opens the preferences ends with 0x00 and a mark.
 //!
 //! A key that was requested with an API key (its *issuer*) also seals the hash of that key's secret, which is checked
 //! on every use. The name would not be enough: a revoked key can be created again under the same name, and rotating a
@@ -24,6 +24,9 @@ const KIND: &str = "inbox keys";
 /// The kind of token for keys with an issuer.
 const ISSUED_KIND: &str = "issued inbox keys";
 
+/// The last part of a key that also opens the preferences.
+const PREFERENCES_MARK: &str = "preferences";
+
 /// The length of a [`KeyHash`].
 const ISSUER_BYTES: usize = 32;
 
@@ -41,6 +44,8 @@ pub(super) struct InboxGrant {
     pub(super) customer: CustomerId,
     /// Whether unsubscribe links in the messages work. They do not if the issuer may not change subscriptions itself.
     pub(super) has_links: bool,
+    /// Whether it may read and change the customer's subscriptions.
+    pub(super) has_preferences: bool,
     /// When it was issued, or else the earliest time at which it can have been. `None` below format 9.
     pub(super) issued_at: Option<Timestamp>,
 }
@@ -52,6 +57,7 @@ impl InboxKeys {
         customer: &CustomerId,
         lifetime: Duration,
         issuer: Option<&str>,
+        has_preferences: bool,
     ) -> Result<(String, Timestamp), QueryError> {
         let not_yet =
             || QueryError::FailedPrecondition { reason: "the cluster has no signing key yet: try again".to_owned() };
@@ -63,9 +69,15 @@ impl InboxKeys {
             };
         let issued_at =
             if self.has_issue_times() { format!("\0{}", self.clock.now().as_millisecond()) } else { String::new() };
-        let contents =
-            [&issuer[..], &end.as_millisecond().to_be_bytes(), customer.as_str().as_bytes(), issued_at.as_bytes()]
-                .concat();
+        let rights = if has_preferences { format!("\0{PREFERENCES_MARK}") } else { String::new() };
+        let contents = [
+            &issuer[..],
+            &end.as_millisecond().to_be_bytes(),
+            customer.as_str().as_bytes(),
+            issued_at.as_bytes(),
+            rights.as_bytes(),
+        ]
+        .concat();
         Ok((self.links.signer(kind).ok_or_else(not_yet)?.seal(&contents), end))
     }
 
@@ -95,7 +107,8 @@ impl InboxKeys {
             .ok()
             .filter(|_| self.has_issue_times());
         let issued_at = texts.next().and_then(|millis| millis.parse().ok()).map(from_millis).or(earliest);
-        Ok(InboxGrant { customer, has_links, issued_at })
+        let has_preferences = has_links && texts.next() == Some(PREFERENCES_MARK);
+        Ok(InboxGrant { customer, has_links, has_preferences, issued_at })
     }
 
     fn has_issue_times(&self) -> bool {

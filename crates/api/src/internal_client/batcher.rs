@@ -28,7 +28,7 @@ impl<K, R> Default for LookupBatcher<K, R> {
 impl<K: Ord + Clone, R> LookupBatcher<K, R> {
     /// Returns the result of a fetch that began after this call and covers at least these keys. `fetch` gets the keys
     /// sorted. If the fetching caller is cancelled, another caller takes over.
-    pub(super) async fn get<F: Future<Output = R>>(&self, keys: Vec<K>, fetch: impl FnOnce(Vec<K>) -> F) -> Arc<R> {
+    pub(crate) async fn get<F: Future<Output = R>>(&self, keys: Vec<K>, fetch: impl FnOnce(Vec<K>) -> F) -> Arc<R> {
         let batch = self.join(keys);
         let result = batch.result.get_or_init(|| async {
             let _turn = self.fetches.acquire().await;

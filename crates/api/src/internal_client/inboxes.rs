@@ -1,5 +1,6 @@
-//! The internal call behind the HTTP inbox for browsers.
+//! The internal calls behind the HTTP inbox for browsers.
 
+use baton_model::text_id::CustomerId;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
@@ -10,6 +11,13 @@ use tonic::Code;
 
 use super::InternalClient;
 use super::messages::with_timeout;
+
+impl InternalClient {
+    /// Returns the customer whose preferences an inbox key opens.
+    pub fn preferences_owner<'a>(&'a self, key: &'a str) -> BoxFuture<'a, Result<CustomerId, InboxError>> {
+        self.inboxes.preferences_owner(key).boxed()
+    }
+}
 
 impl InboxCalls for InternalClient {
     fn inbox(&self, inbox_key: String, change: InboxChange) -> BoxFuture<'_, Result<String, InboxError>> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, SendId};
+use baton_model::kill_switch::KillSwitchScope;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, PurposeId, StepId};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::admin::v1 as admin;
@@ -135,16 +136,20 @@ impl InternalClient {
         Ok(sent.filter_map(|one| as_sent(&one)).collect())
     }
 
-    /// The address to which a message went, if that is still known.
-    pub async fn recipient_of(&self, customer: &CustomerId, send: SendId) -> Result<Option<String>, InternalCallError> {
+    /// The address to which a message went, followed by those of its copies. Empty if they are no longer known.
+    pub async fn recipients_of(&self, customer: &CustomerId, send: SendId) -> Result<Vec<String>, InternalCallError> {
         let request = pb::GetMessageContentRequest {
             workspace: 0,
             customer_id: customer.to_string(),
             message_id: send.to_string(),
         };
         match self.messages.get_content(with_timeout(request)).await {
-            Ok(content) => Ok(Some(content.into_inner().to)),
-            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
+            Ok(content) => {
+                let pb::MessageContent { to, extras, .. } = content.into_inner();
+                let pb::EmailExtras { cc, bcc, .. } = extras.unwrap_or_default();
+                Ok([vec![to], cc, bcc].concat())
+            }
+            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(Vec::new()),
             Err(status) => Err(status.into()),
         }
     }
@@ -196,19 +201,23 @@ impl InternalClient {
         Ok(self.messages.set_opt_out(with_timeout(request)).await?.into_inner().changed)
     }
 
-    /// Turns the kill switch of a channel on.
-    pub async fn pause_channel(
+    /// Turns on a kill switch.
+    pub async fn pause_sending(
         &self,
-        channel: ChannelId,
+        scope: KillSwitchScope,
         by: &str,
         reason: String,
         duration: Duration,
     ) -> Result<(), InternalCallError> {
-        let scope = Some(admin::set_kill_switch_request::Scope::Channel(channel.to_string()));
+        let scope = match scope {
+            KillSwitchScope::Channel(id) => admin::set_kill_switch_request::Scope::Channel(id.to_string()),
+            KillSwitchScope::Journey(id) => admin::set_kill_switch_request::Scope::Journey(id.to_string()),
+            KillSwitchScope::Everything => admin::set_kill_switch_request::Scope::Everything(true),
+        };
         let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
         let request = admin::SetKillSwitchRequest {
             by: by.to_owned(),
-            scope,
+            scope: Some(scope),
             off: false,
             reason,
             duration_ms,

@@ -3,6 +3,7 @@
 
 mod budget;
 mod delivery;
+mod duplicates;
 mod parallel;
 
 use std::collections::BTreeMap;
@@ -12,13 +13,14 @@ use baton_control::definitions::requests::ApplyRequest;
 use baton_control::system::topology::Topology;
 use baton_customer::{DecisionEnvironment, SegmentQuery};
 use baton_journey::journey::Journey;
+use baton_model::address::LookupAddress;
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
-use baton_rpc::status::RpcError;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_rpc::{method, page};
 use baton_stats::StatsCell;
 use baton_storage::records::{CustomerScan, ScanDetail};
@@ -28,6 +30,7 @@ use baton_worker::customers::EnvironmentSnapshot;
 use futures::FutureExt;
 use tonic::{Request, Response, Status};
 
+use self::delivery::ForecastScope;
 use super::JourneyService;
 use super::rows::{add_counts, count};
 use crate::definitions::warning_details;
@@ -45,6 +48,7 @@ const NOT_SENT: usize = 2;
 const KEPT_OUT: usize = 3;
 const MISSING: usize = 4;
 const CHARGES: usize = 5;
+const DUPLICATES: usize = 6;
 
 /// The most missing values that are listed. Their names can come from data.
 const MISSING_MAX: usize = 20;
@@ -54,7 +58,7 @@ const MISSING_MAX: usize = 20;
 type TokenCounts = Vec<Vec<(String, u64, Vec<String>)>>;
 
 /// The counts of a response.
-type AudienceTotals = [Vec<pb::Count>; 6];
+type AudienceTotals = [Vec<pb::Count>; 7];
 
 /// What is counted.
 enum AudienceSubject {
@@ -75,9 +79,11 @@ type CountsByReason = BTreeMap<String, StatsCell>;
 #[derive(Default)]
 struct AudiencePage {
     /// In the order of the response's fields.
-    counts: [CountsByReason; 6],
+    counts: [CountsByReason; 7],
     /// The last customer scanned, or `None` at the end of the shard.
     after: Option<CustomerId>,
+    /// The customers who would get the message at their own email address or phone number.
+    recipients: Vec<(CustomerId, LookupAddress)>,
 }
 
 impl AudiencePage {
@@ -91,6 +97,9 @@ impl JourneyService {
         &self,
         request: Request<pb::GetAudienceRequest>,
     ) -> Result<Response<pb::Audience>, Status> {
+        if !request.get_ref().customer_ids.is_empty() {
+            return grpc_response(self.recipients_among(&self.forwarder, request.get_ref()).boxed()).await;
+        }
         let topology = &self.system.topology();
         if !self.forwarder.may_forward() {
             return self.audience_of_one_shard(topology, request).await;
@@ -131,13 +140,15 @@ impl JourneyService {
         if !request.get_ref().files.is_empty() {
             self.system.check_format(DataFormat::BROADCASTS).map_err(RpcError::from)?;
         }
-        let here = |pb::GetAudienceRequest { files, .. }| async move {
-            let snapshot = self.snapshot_for(&files).await?;
-            let AudiencePage { counts, after } = match subject {
+        let here = |request: pb::GetAudienceRequest| async move {
+            let snapshot = self.snapshot_for(&request.files).await?;
+            let AudiencePage { counts, after, .. } = match subject {
                 AudienceSubject::Segment(segment) => self.count_segment(shard, after, snapshot, segment).await?,
                 AudienceSubject::Message(journey, step) => {
                     let journey = find_journey(&snapshot, &journey, step.as_ref())?;
-                    self.forecast(shard, after, snapshot, journey, step).boxed().await?
+                    let page =
+                        self.forecast(shard, ForecastScope::After(after), snapshot, journey, step).boxed().await?;
+                    self.count_duplicates(page, request).boxed().await?
                 }
             };
             let mut all = from_token(found);
@@ -208,9 +219,11 @@ fn find_journey(
     Err(QueryError::Invalid { field: "step", message })
 }
 
-fn response([sent, held, not_sent, kept_out, mut missing_values, charges]: AudienceTotals) -> pb::Audience {
+fn response(
+    [sent, held, not_sent, kept_out, mut missing_values, charges, duplicate_addresses]: AudienceTotals,
+) -> pb::Audience {
     missing_values.truncate(MISSING_MAX);
-    pb::Audience { sent, held, not_sent, kept_out, missing_values, charges, ..Default::default() }
+    pb::Audience { sent, held, not_sent, kept_out, missing_values, charges, duplicate_addresses, ..Default::default() }
 }
 
 fn list_name(request: &pb::GetAudienceRequest) -> String {

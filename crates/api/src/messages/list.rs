@@ -14,7 +14,7 @@ use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
 use baton_rpc::{method, page, sharded_list};
-use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, attempts, load_customer, load_customer_lazily};
+use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, attempts, load_customer_lazily};
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
@@ -24,6 +24,7 @@ use tonic::Request;
 
 use super::cursor::MessageCursor;
 use super::{MessageService, cursor, merge};
+use crate::not_found::no_message;
 use crate::{led_shards, string_or_empty};
 
 /// A send, with the ids of the send that it repeats and of its latest retry.
@@ -80,7 +81,7 @@ impl MessageService {
         let shard = self.customers.shard_of(customer);
         let id = customer.clone();
         let read = move |records: &dyn Records| {
-            let Some(known) = load_customer(records, &id)? else { return Ok(Vec::new()) };
+            let Some(known) = load_customer_lazily(records, &id)? else { return Ok(Vec::new()) };
             let ledger = known.sections().ledger;
             load_views(
                 records,
@@ -90,6 +91,12 @@ impl MessageService {
             )
         };
         Ok(self.customers.read(customer, read).await?.pop())
+    }
+
+    pub(super) async fn get_here(&self, customer: &CustomerId, send: SendId) -> Result<pb::Message, QueryError> {
+        let mut view = self.send_view(customer, send).await?.ok_or_else(|| no_message(send))?;
+        view.attempts.extend(why_waiting(&self.providers.waiting.all(), &view.listed.send, self.clock.now()));
+        Ok(view.to_pb())
     }
 
     /// Returns a page over all shards, by merging the pages that all nodes read from the same cursor.
@@ -152,7 +159,7 @@ impl MessageService {
         let id = customer.clone();
         let filter = filter.clone();
         let read = move |records: &dyn Records| {
-            let Some(known) = load_customer(records, &id)? else { return Ok(None) };
+            let Some(known) = load_customer_lazily(records, &id)? else { return Ok(None) };
             let mut sends = matching(known.sections().ledger, &filter);
             if by_time {
                 sends.sort_unstable_by_key(|found| std::cmp::Reverse((found.send.decided_at, found.send.id)));

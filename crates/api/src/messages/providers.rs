@@ -1,10 +1,11 @@
-//! The status of providers, summed over the nodes that send.
+//! The status of providers, summed over all nodes.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use baton_config::ProviderKind;
-use baton_rpc::deadline::CALL_TIMEOUT_MAX;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
 use baton_rpc::status::RpcError;
@@ -18,16 +19,30 @@ use super::MessageService;
 /// The most errors listed for a provider, which is as many as each node keeps.
 const ERRORS_MAX: usize = 5;
 
+/// How long another node may take before its counts are left out.
+const PEER_CALL_MAX: Duration = Duration::from_secs(3);
+
 impl MessageService {
     pub(super) async fn provider_status(
         &self,
         request: Request<pb::ListProvidersRequest>,
     ) -> Result<pb::ListProvidersResponse, RpcError> {
         check_workspace(request.get_ref().workspace)?;
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
+        let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?.at_most(PEER_CALL_MAX);
+        if !self.forwarder.may_forward() {
+            return Ok(self.own_providers());
+        }
         let here = async { Ok(self.own_providers()) };
         let there = method!(MessageServiceClient::list_providers);
-        self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |parts| Ok(merge(parts))).await
+        let mut parts = Vec::new();
+        let mut missing_nodes = Vec::new();
+        for response in self.forwarder.query_all_nodes(deadline, request.get_ref(), here, there).await {
+            match response.result {
+                Ok(part) => parts.push(part),
+                Err(_) => missing_nodes.push(response.node.node.0),
+            }
+        }
+        Ok(pb::ListProvidersResponse { missing_nodes, ..merge(parts) })
     }
 
     fn own_providers(&self) -> pb::ListProvidersResponse {
@@ -40,7 +55,18 @@ impl MessageService {
                 outcome: outcome.to_owned(),
                 answer,
             };
+            let inbound = self.providers.inbound_of(name);
+            let unmatched = inbound.unmatched.into_iter().map(|(reason, (count, last))| pb::UnmatchedItems {
+                reason: reason.code().to_owned(),
+                description: reason.description().to_owned(),
+                count,
+                last_time: Some(instant::to_pb(last)),
+            });
             pb::ProviderStatus {
+                reports: inbound.reports,
+                replies: inbound.replies,
+                unmatched: unmatched.collect(),
+                mailbox_error: inbound.mailbox_error.map(|(error, _)| error).unwrap_or_default(),
                 name: name.to_owned(),
                 channels,
                 failing_since_time: failing.iter().find(|it| it.provider == name).map(|it| instant::to_pb(it.since)),
@@ -61,6 +87,7 @@ impl MessageService {
         pb::ListProvidersResponse {
             providers: providers.collect(),
             public_url: self.links.url.clone().unwrap_or_default(),
+            missing_nodes: Vec::new(),
         }
     }
 }
@@ -83,6 +110,18 @@ fn merge(parts: Vec<pb::ListProvidersResponse>) -> pb::ListProvidersResponse {
         sum.errors.extend(part.errors);
         sum.errors.sort_by_key(|error| Reverse(error.time.map(|at| at.seconds)));
         sum.errors.truncate(ERRORS_MAX);
+        sum.reports += part.reports;
+        sum.replies += part.replies;
+        sum.mailbox_error = part.mailbox_error.max(std::mem::take(&mut sum.mailbox_error));
+        for items in part.unmatched {
+            match sum.unmatched.iter_mut().find(|known| known.reason == items.reason) {
+                Some(known) => {
+                    known.count += items.count;
+                    known.last_time = known.last_time.into_iter().chain(items.last_time).max_by_key(|at| at.seconds);
+                }
+                None => sum.unmatched.push(items),
+            }
+        }
     }
-    pb::ListProvidersResponse { providers: all.into_values().collect(), public_url }
+    pb::ListProvidersResponse { providers: all.into_values().collect(), public_url, missing_nodes: Vec::new() }
 }

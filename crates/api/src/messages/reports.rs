@@ -90,6 +90,7 @@ impl MessageService {
         let stream = ReputationStream::new(
             record.kind.channel.clone(),
             of_journey.filter(|_| !record.kind.is_to_customer()).unwrap_or(record.kind.category),
+            Some(&record.kind.journey),
         );
         let sent_at = record.counted_at().filter(|_| record.reached_at(status).is_none());
         let attempted = was_attempted(&record.state) || self.has_provider_attempt(&customer, record.clone()).await?;

@@ -11,20 +11,20 @@ use baton_journey::definitions::Definitions;
 use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED, Journey};
 use baton_journey::step::StepKind;
 use baton_model::decision::{DecisionCause, DecisionOutcome};
-use baton_model::event::Event;
+use baton_model::event::{Event, EventWarning};
 use baton_model::ids::EnrolmentId;
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{CorrelationKey, CustomerId, MessageId, TemplateId};
 use baton_model::value::Value;
 use baton_ports::errors::QueryError;
-use baton_ports::events::ParkedEventPolicy;
+use baton_ports::events::{EventOutcome, ParkedEventPolicy};
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
 use baton_storage::records::{ReadRowError, decision_records, load_customer_lazily};
 use baton_wire::event::CustomerEvent;
-use baton_wire::message;
 use baton_wire::pb::v1 as pb;
+use baton_wire::{message, warning};
 
 use super::MessageService;
 use crate::events::single::field_of;
@@ -55,9 +55,13 @@ impl MessageService {
         let journey = journey_of(self.definitions.newest().current(), &request.template)?;
         let (key, event) = parse(request, &journey)?;
         let start = JourneyStart { customer: customer.clone(), journey, key, event: event.message_id.clone() };
-        let duplicate = self.events.ingest_one(&customer, event, ParkedEventPolicy::Retry).await?;
+        let outcome = self.events.ingest_one(&customer, event, ParkedEventPolicy::Retry).await?;
         let result = self.customers.read(&customer, move |records| start.result(records)).await?;
-        Ok(pb::SendMessageResponse { duplicate, ..result })
+        Ok(pb::SendMessageResponse {
+            duplicate: matches!(outcome, EventOutcome::Duplicate(_)),
+            warnings: outcome.warnings().iter().map(warning_to_pb).collect(),
+            ..result
+        })
     }
 }
 
@@ -73,7 +77,7 @@ impl JourneyStart {
         let CustomerSections { enrolments, identity, ledger, .. } = customer.sections();
         let with_message = |send: &OutboundMessage| {
             let pb::Message { id, state, reason, .. } = message::to_pb(&self.customer, send);
-            pb::SendMessageResponse { message_id: id, state, reason, duplicate: false }
+            pb::SendMessageResponse { message_id: id, state, reason, ..Default::default() }
         };
         let journey = &self.journey.id;
         let key = Some(&self.key);
@@ -112,6 +116,17 @@ impl JourneyStart {
         }
         exit.map_or_else(|| without_message("pending", ""), |reason| without_message("not_sent", &reason))
     }
+}
+
+/// Words a warning about the event in terms of the request.
+fn warning_to_pb(warning: &EventWarning) -> pb::EventWarning {
+    let mut converted = warning::to_pb(warning);
+    if warning.reason == EventWarning::ID_REUSED {
+        KEY.clone_into(&mut converted.field);
+        "nothing was sent, because the key was already used with other properties: give each message its own key"
+            .clone_into(&mut converted.message);
+    }
+    converted
 }
 
 /// The one journey that allows the call for a template.

@@ -72,7 +72,7 @@ impl ModelService {
         };
         let sample = embedding::sample(examples);
         let texts: Vec<_> = sample.iter().map(|example| example.text.as_str()).collect();
-        let (described, embeddings) = self
+        let baton_jobs::embeddings::TextEmbeddings { described, embeddings } = self
             .embeddings
             .embed(&texts, descriptions)
             .await

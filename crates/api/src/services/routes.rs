@@ -15,6 +15,7 @@ use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
 use baton_wire::pb::v1::definition_service_server::{self, DefinitionServiceServer};
 use baton_wire::pb::v1::draft_service_server::{self, DraftServiceServer};
 use baton_wire::pb::v1::event_service_server;
+use baton_wire::pb::v1::fan_out_service_server::{self, FanOutServiceServer};
 use baton_wire::pb::v1::feed_service_server::{self, FeedServiceServer};
 use baton_wire::pb::v1::image_service_server::{self, ImageServiceServer};
 use baton_wire::pb::v1::inbox_service_server::{self, InboxServiceServer};
@@ -32,6 +33,7 @@ use crate::broadcasts::BroadcastService;
 use crate::contacts::ContactService;
 use crate::conversations::ConversationService;
 use crate::drafts::DraftService;
+use crate::fan_outs::FanOutService;
 use crate::feed::FeedService;
 use crate::images::ImageService;
 use crate::inboxes;
@@ -53,6 +55,12 @@ impl NodeApi {
         for name in methods::services() {
             match name {
                 event_service_server::SERVICE_NAME => routes.add_events(self.router(port)),
+                fan_out_service_server::SERVICE_NAME => {
+                    add!(
+                        FanOutServiceServer,
+                        FanOutService { store: self.fan_outs(), forwarder: self.forwarder(port) }
+                    );
+                }
                 definition_service_server::SERVICE_NAME => add!(DefinitionServiceServer, self.definitions(port)),
                 customer_service_server::SERVICE_NAME => add!(CustomerServiceServer, self.customers(port)),
                 message_service_server::SERVICE_NAME => add!(MessageServiceServer, self.messages(port)),

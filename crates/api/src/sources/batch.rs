@@ -189,7 +189,7 @@ impl SourceBatch {
         let mut waits_for = None;
         for (item, outcome) in std::mem::take(&mut self.events).into_iter().zip(results) {
             match outcome {
-                EventOutcome::Accepted(_) | EventOutcome::Duplicate => {
+                EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) => {
                     self.durable += 1;
                     self.warn(warnings, &item);
                 }

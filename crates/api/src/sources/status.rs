@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_model::source::{PartitionProgress, SkippedItem, SkippedItemKind, SourceCounts};
 use baton_model::text_id::SourceId;
-use baton_ports::errors::QueryError;
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
 use baton_rpc::forward::fan_out::NodeResponse;
 use baton_rpc::status::RpcError;
@@ -122,7 +122,7 @@ pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result
             Ok(part) => {
                 for more in part.sources {
                     match sources.get_mut(&more.id) {
-                        Some(known) => add(known, more),
+                        Some(known) => add(known, more)?,
                         None => drop(sources.insert(more.id.clone(), more)),
                     }
                 }
@@ -134,7 +134,12 @@ pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result
     Ok(pb::ListSourcesResponse { sources: sources.into_values().map(normalise).collect(), missing_nodes })
 }
 
-fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) {
+/// Fails if both nodes report the same partition, as the old and the new leader of its shard can. The sum would count
+/// its records twice.
+fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) -> Result<(), ClusterError> {
+    if more.partitions.iter().any(|new| known.partitions.iter().any(|old| old.partition == new.partition)) {
+        return Err(ClusterError::unavailable("a partition of a source is moving to another node"));
+    }
     known.payloads += more.payloads;
     known.events += more.events;
     known.unmatched += more.unmatched;
@@ -147,6 +152,7 @@ fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) {
     known.problems.extend(more.problems);
     known.partitions.extend(more.partitions);
     known.leftovers.extend(more.leftovers);
+    Ok(())
 }
 
 /// Deduplicates the problems, and keeps the newest skipped items of each kind.
@@ -162,4 +168,20 @@ fn normalise(mut status: pb::SourceStatus) -> pb::SourceStatus {
         *left < SkippedItem::SAMPLES_MAX
     });
     status
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_is_never_counted_twice() {
+        let status = |partition| pb::SourceStatus {
+            events: 5,
+            partitions: vec![pb::PartitionStatus { partition, ..Default::default() }],
+            ..Default::default()
+        };
+        let mut sum = status(0);
+        assert_eq!((add(&mut sum, status(1)).is_ok(), add(&mut sum, status(0)).is_ok(), sum.events), (true, false, 10));
+    }
 }

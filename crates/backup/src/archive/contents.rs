@@ -159,6 +159,7 @@ impl ArchiveContents {
             records_days: Some(cluster.records_days),
             erase_days: Some(records::scrubs::scrubs(&self.settings).map_err(decode_error)?.erase_days),
             merge: Some(merge.mode.to_string()),
+            merge_subscribers: Some(merge.subscribers.name().to_owned()),
             merge_blocked_ids: Some(merge.blocked_ids.join(",")),
             visitor_days: Some(retention.visitor_days),
             silent_days: Some(retention.silent_days),

@@ -11,7 +11,7 @@ use baton_config::{
 };
 use baton_ctl::documents::DocumentSources;
 use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints};
-use baton_model::identity::MergeMode;
+use baton_model::identity::{MergeMode, SubscriberMerging};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -136,7 +136,11 @@ impl DevArgs {
         let mut own = Config {
             // Allow plaintext on any address that the user chooses for a temporary node.
             node: NodeConfig { peer: ANY_PORT.into(), insecure_plaintext: true, ..NodeConfig::default() },
-            cluster: ClusterConfig { merge: MergeMode::On, ..ClusterConfig::default() },
+            cluster: ClusterConfig {
+                merge: MergeMode::On,
+                merge_subscribers: SubscriberMerging::On,
+                ..ClusterConfig::default()
+            },
             delivery: DeliveryConfig {
                 providers: BTreeMap::from([(PROVIDER.to_owned(), provider.clone())]),
                 channels: self.channels.iter().map(channel).collect(),
@@ -154,6 +158,8 @@ impl DevArgs {
                 password: None,
                 from: "baton@localhost".to_owned(),
                 hello_name: None,
+                ca: None,
+                inbound: Box::default(),
             };
             own.delivery.providers.insert("smtp".to_owned(), ProviderSection { kind, in_flight_max: 4, ..provider });
             own.delivery.channels.insert("email".to_owned(), ChannelConfig { providers: vec!["smtp".to_owned()] });

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use baton_config::LoadedConfig;
 use baton_ctl::{CliError, CliExit, CommandOutput};
 use baton_delivery::providers::{ProviderTrial, ProviderTrialResult};
+use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_model::send::Category;
 use baton_ports::channel::{HostedTemplate, ProviderOutcome};
@@ -91,14 +92,19 @@ impl TestProviderArgs {
             to,
             subject,
             text,
-            hosted_template: held.map(|name| HostedTemplate { name, language, parameters }),
+            hosted_template: held.map(|name| HostedTemplate {
+                name,
+                language,
+                parameters,
+                ..HostedTemplate::default()
+            }),
             category: match category.as_str() {
                 "marketing" => Category::Marketing,
                 "service" => Category::Service,
                 _ => Category::Transactional,
             },
         };
-        let ProviderTrialResult { exchange, own_tracking } =
+        let ProviderTrialResult { exchange, own_tracking, mailbox } =
             trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
         let (explanation, exit) = match &exchange.outcome {
             ProviderOutcome::Accepted { provider_message_id } => {
@@ -118,16 +124,24 @@ impl TestProviderArgs {
         let tracking =
             own_tracking.as_ref().map(|what| format!("the recipe cannot turn off the provider's own tracking: {what}"));
         let verdict = if explanation.is_empty() { outcome.to_owned() } else { format!("{outcome}: {explanation}") };
-        let parts = [marked(">", &exchange.request), marked("<", &exchange.response), tracking, Some(verdict)];
+        let mailbox_error = mailbox.as_ref().and_then(|opened| opened.as_ref().err()).map(ToString::to_string);
+        let mailbox = mailbox.map(|opened| match opened {
+            Ok((name, emails)) => {
+                format!("the mailbox of {name} can be read, and has {}", counted(emails, "email"))
+            }
+            Err(error) => format!("the mailbox cannot be read: {error}"),
+        });
+        let parts = [marked(">", &exchange.request), marked("<", &exchange.response), tracking, mailbox, Some(verdict)];
         let value = json!({
             "request": exchange.request,
             "answer": exchange.response,
             "outcome": outcome,
             "said": explanation,
             "own_tracking": own_tracking,
+            "mailbox_error": mailbox_error,
         });
         let mut output = CommandOutput::new(value, parts.into_iter().flatten().collect::<Vec<_>>().join("\n\n"));
-        output.exit = exit;
+        output.exit = if mailbox_error.is_some() { CliExit::Refused } else { exit };
         Ok(output)
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use baton_config::{
     ChannelConfig, ClockConfig, ClusterConfig, Config, DeliveryConfig, NodeConfig, ProviderKind, ProviderSection,
-    SmtpSecurity, TelemetryConfig,
+    SmtpInboundConfig, SmtpSecurity, TelemetryConfig,
 };
 use baton_ctl::{ClusterConnection, Endpoints};
 use baton_model::identity::MergeMode;
@@ -206,6 +206,9 @@ impl DemoCluster {
 
 fn delivery(app: &HttpSink, secret: Secret, mail: &SmtpSink) -> DeliveryConfig {
     let provider = |kind| ProviderSection { in_flight_max: 64, per_second: Some(10_000.0), timeout_seconds: 10, kind };
+    // The sink bounces nothing, so health need not warn that bounces cannot arrive.
+    let inbound =
+        Box::new(SmtpInboundConfig { webhook_password: Some(secret.clone()), ..SmtpInboundConfig::default() });
     let webhook = provider(ProviderKind::Webhook { url: app.url(), secret });
     let relay = provider(ProviderKind::Smtp {
         host: mail.address().ip().to_string(),
@@ -215,6 +218,8 @@ fn delivery(app: &HttpSink, secret: Secret, mail: &SmtpSink) -> DeliveryConfig {
         password: None,
         from: "shop@shop.example".to_owned(),
         hello_name: None,
+        ca: None,
+        inbound,
     });
     let channel = |id: &str| (id.to_owned(), ChannelConfig { providers: vec![id.to_owned()] });
     let [app, email] = CHANNELS;

@@ -115,6 +115,11 @@ impl FieldScope {
             "boolean" => "true or false. Choose “is”, and enter one of these",
             "number" => "a number. Compare it with one, such as 1000 or 9.5",
             "string" if operator == INCLUDES => "text. Choose “contains”",
+            "string"
+                if OPERATORS.iter().any(|(label, [_, sign, _])| *label == operator && sign.contains(['<', '>'])) =>
+            {
+                "text, in which 7 comes after 300. Send or import it as a number"
+            }
             "string" => "text. Put the value in double quotes to compare it as text",
             _ => "an object. Add a dot and the name of one of its fields",
         };

@@ -42,13 +42,18 @@ pub(super) async fn steps(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
 }
 
 pub(super) fn describe_entry(form: &DocumentForm<'_>) -> String {
-    match (form.get("entry.event").and_then(Value::as_str), FieldCodec::Membership.to_inputs(form.get("entry.segment")))
-    {
+    let events = form.get("entry.event").and_then(|events| event_codec(form).to_inputs(Some(events))?.pop());
+    match (events, FieldCodec::Membership.to_inputs(form.get("entry.segment"))) {
         (Some(event), _) => format!("Event · {event}"),
         (_, Some(change)) => format!("Segment · {}", change.join(" ")),
         _ if form.get("entry.schedule").is_some() => "On a schedule".to_owned(),
         _ => "Through the API".to_owned(),
     }
+}
+
+/// The name of a single event may contain a comma, so only a list is edited as one.
+fn event_codec(form: &DocumentForm<'_>) -> FieldCodec {
+    if form.get("entry.event").is_some_and(Value::is_array) { FieldCodec::List } else { FieldCodec::Required }
 }
 
 pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
@@ -69,10 +74,10 @@ pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
                 ))
             }
         }
-        @if has("event") { (event(form, "entry", FieldCodec::Required, "Event")) }
+        @if has("event") { (event(form, "entry", event_codec(form), "Event")) }
         @if has("event") || has("key") {
             (form.text(FieldCodec::Optional, "entry.key", "Key"))
-            p.hint { "With a key such as " code { "event.properties.order_id" } ", each order gets its own run of the journey. Receipts need one." }
+            p.hint { "With a key such as " code { "event.properties.order_id" } ", each order gets its own run of the journey." }
         }
         @if let Some(change) = FieldCodec::Membership.to_inputs(form.get("entry.segment")) {
             (form.field(FieldCodec::Membership, "entry.segment", "When a customer", |inputs| html! {

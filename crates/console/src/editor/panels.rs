@@ -190,7 +190,7 @@ async fn recipients(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Re
     Ok(html! {
         p { b.large { (estimate.number(reached)) } " " span.soft { "of " (estimate.number(all)) " will get it" } }
         (estimate.progress(page))
-        (audience::missing_values(&estimate.audience, |count| estimate.number(count)))
+        (audience::warnings(&estimate.audience, |count| estimate.number(count)))
         p.count { span { "In the audience" } b.num { (estimate.number(all)) } }
         @for (index, count) in left_out.iter().enumerate() {
             details {

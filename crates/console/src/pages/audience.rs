@@ -63,7 +63,7 @@ fn render_counts(page: &PageUrl, audience: &pb::Audience) -> Markup {
     } } } };
     html! {
         (headline_row(&outcomes.map(|(counts, outcome, _)| (number(total(counts)), outcome))))
-        (missing_values(audience, number))
+        (warnings(audience, number))
         div.sheet {
             @if all > 0 { (table_with_numbers(&["Outcome", "Customers", "Share", "Examples"], 1..3, &rows)) }
             @else if next_page_token.is_empty() { div.empty { (no_customers_notice()) } }
@@ -83,13 +83,24 @@ fn render_counts(page: &PageUrl, audience: &pb::Audience) -> Markup {
     }
 }
 
-/// A warning for each value that customers lack. `number` formats a count.
-pub(crate) fn missing_values(audience: &pb::Audience, number: impl Fn(u64) -> String) -> Markup {
-    html! { @for missing in &audience.missing_values { div.note.wait {
-        p {
-            code { bdi { (missing.name) } } " has no valid value for " (number(missing.count)) " of them. Add "
-            code { "| default:" } " or a condition, or their message is not sent."
-        }
-        ul.some { @for id in &missing.customer_ids { li { (customer_link(id, "")) } } }
-    } } }
+/// A warning for each value that customers lack, and about shared addresses. `number` formats a count.
+pub(crate) fn warnings(audience: &pb::Audience, number: impl Fn(u64) -> String) -> Markup {
+    let examples =
+        |count: &pb::Count| html! { ul.some { @for id in &count.customer_ids { li { (customer_link(id, "")) } } } };
+    html! {
+        @for missing in &audience.missing_values { div.note.wait {
+            p {
+                code { bdi { (missing.name) } } " has no valid value for " (number(missing.count)) " of them. Add "
+                code { "| default:" } " or a condition, or their message is not sent."
+            }
+            (examples(missing))
+        } }
+        @for shared in &audience.duplicate_addresses { div.note.wait {
+            p {
+                (number(shared.count)) " of them would get two copies or more, because another customer has the same "
+                (shared.name) ". Merge those who are one person."
+            }
+            (examples(shared))
+        } }
+    }
 }

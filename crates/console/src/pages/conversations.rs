@@ -143,13 +143,15 @@ pub(crate) async fn perform(
     // Without a login the name is not a person's, and an agent's own address is not for customers.
     let sender_name =
         Some(visitor.name.clone()).filter(|name| name != "console" && !name.contains('@')).unwrap_or_default();
+    let (channel, to) = form.get("channel").split_once(composer::ROUTE_SEPARATOR).unwrap_or((form.get("channel"), ""));
     let request = pb::ConversationAction {
         workspace: 0,
         customer_id: form.get_owned("customer"),
         revision: form.number("revision"),
         by: visitor.name.clone(),
         text: form.get("text").replace("\r\n", "\n"),
-        channel: form.get_owned("channel"),
+        channel: channel.to_owned(),
+        to: to.to_owned(),
         sender_name,
         cancel_waiting: form.get("waiting") == "cancel",
     };

@@ -123,6 +123,7 @@ pub(crate) async fn find_exact(api: &ConsoleApi, query: &str) -> Result<Vec<Stri
         _ => return Ok(ids),
     };
     let request = pb::FindCustomersRequest {
+        skip_unverified: false,
         workspace: 0,
         include_former: false,
         addresses: vec![pb::Address { address: Some(address) }],

@@ -110,11 +110,16 @@ async fn process(
             .concat();
     let blank = PageUrl::new("import");
     let choices = if form.get("fingerprint") == fingerprint { form } else { &blank };
-    let import = ContactImport::open(&files, &settings(form, choices).map_err(ImportOpenError::Refused)?, LIMITS)?;
+    let mut import = ContactImport::open(&files, &settings(form, choices).map_err(ImportOpenError::Refused)?, LIMITS)?;
+    let api = &visitor.api;
+    let names = async || {
+        api.insights().list_event_names(pb::ListEventNamesRequest::default()).await.map(tonic::Response::into_inner)
+    };
+    import.keep_text_traits(names, async |request| Ok(api.customers().search(request).await?.into_inner())).await?;
     let documents = visitor.api.documents("").await?;
     let dry_run = choices.get("do") != "import";
-    let side = if !import.has(&ContactField::Email) {
-        view::prompt("Choose the column that has the email addresses.")
+    let side = if !import.has_addresses() {
+        view::prompt("Choose the column that has the email addresses or the phone numbers.")
     } else if !import.unknown_values().is_empty() {
         view::prompt("Say what each status means.")
     } else if choices.get("permission").is_empty() {
@@ -142,7 +147,7 @@ fn settings(form: &PageUrl, choices: &PageUrl) -> Result<ContactSettings, String
         ..ContactSettings::default()
     };
     for (name, choice) in choices.fields() {
-        let Some((kind, encoded)) = name.split_once('.') else { continue };
+        let Some((kind, encoded)) = name.split_once('.').filter(|_| !choice.is_empty()) else { continue };
         let subject = form_urlencoded::parse(encoded.as_bytes()).next().unwrap_or_default().0;
         if kind == "value" {
             settings.meanings.push((subject.into_owned(), choice.parse()?));
@@ -172,6 +177,7 @@ async fn run(
         topics: chosen("topic"),
         source: choices.get_owned("source"),
         dry_run,
+        add_tags: import.has(&ContactField::Tags) && choices.get("tags") != "replace",
         by: visitor.name.clone(),
         ..Default::default()
     };
@@ -194,13 +200,13 @@ async fn run(
         let examples = results.examples.entry(outcome).or_default();
         if examples.len() < EXAMPLES_MAX {
             let file = &import.files[row.file];
-            let email = file.position(&ContactField::Email).map(|column| row.cells.text(column)).unwrap_or_default();
+            let address = file.address_column().map(|column| row.cells.text(column)).unwrap_or_default();
             examples.push(one_line(
                 &format!(
                     "{}, line {}: {}",
                     file.name,
                     row.cells.line,
-                    if problem.is_empty() { &email } else { problem }
+                    if problem.is_empty() { &address } else { problem }
                 ),
                 400,
             ));

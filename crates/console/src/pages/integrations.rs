@@ -34,20 +34,15 @@ pub(super) async fn show(PageContext { visitor, .. }: PageContext<'_>) -> Result
     let body = html! { div #integrations.halves data-region {
         section {
             h2 { "Providers" }
-            @match providers.map(|listed| listed.into_inner().providers) {
-                Ok(all) if all.is_empty() => p.sheet.soft { "No provider is configured. Add one under " code { "delivery.providers" } "." },
-                Ok(all) => @for one in &all { (provider(one)) },
+            @match providers.map(tonic::Response::into_inner) {
+                Ok(all) if all.providers.is_empty() => p.sheet.soft { "No provider is configured. Add one under " code { "delivery.providers" } "." },
+                Ok(all) => { (incomplete(all.missing_nodes.len())) @for one in &all.providers { (provider(one)) } },
                 Err(status) => (ConsoleError::from(status).alert()),
             }
         }
         section {
             h2 { "Sources" }
-            @if !missing_nodes.is_empty() {
-                p.note.wait {
-                    (count_with_noun(missing_nodes.len() as u64, "node"))
-                    " did not respond, so the counts are incomplete."
-                }
-            }
+            (incomplete(missing_nodes.len()))
             @if sources.is_empty() { p.sheet.soft { "No source is published. Events that are sent to the API need none." } }
             @for one in &sources { (source(one)) }
             h2 { "Syncs" }
@@ -63,6 +58,12 @@ pub(super) async fn show(PageContext { visitor, .. }: PageContext<'_>) -> Result
         .live())
 }
 
+fn incomplete(missing_nodes: usize) -> Markup {
+    html! { @if missing_nodes > 0 {
+        p.note.wait { (count_with_noun(missing_nodes as u64, "node")) " did not respond, so the counts are incomplete." }
+    } }
+}
+
 fn provider(provider: &pb::ProviderStatus) -> Markup {
     let queue = if provider.waiting == 0 {
         "queued".to_owned()
@@ -72,7 +73,7 @@ fn provider(provider: &pb::ProviderStatus) -> Markup {
     html! { article.sheet.fields {
         div.apart {
             h3 { bdi { (provider.name) } " " bdi.hint { (provider.channels.join(", ")) } }
-            (state(provider.failing_since_time.is_some(), provider.attempts, provider.failures))
+            (state(provider.failing_since_time.is_some() || !provider.mailbox_error.is_empty(), provider.attempts, provider.failures))
         }
         @if provider.failing_since_time.is_some() {
             p.finding.bad {
@@ -86,6 +87,13 @@ fn provider(provider: &pb::ProviderStatus) -> Markup {
             latency(provider.latency_ms),
         ]))
         @for error in &provider.errors { p.hint { (TimeFormatter::UTC.full(error.time)) " · " (spaced(&error.outcome)) " " bdi { (error.answer) } } }
+        @if !provider.mailbox_error.is_empty() { p.finding.bad { "Its mailbox is not being read: " (prose(&provider.mailbox_error)) } }
+        @if provider.reports + provider.replies > 0 {
+            p.hint { "Received: " (count_with_noun(provider.reports, "report")) " and " (count_with_noun(provider.replies, "message")) "." }
+        }
+        @for items in &provider.unmatched {
+            p.hint { "Without effect: " (number(items.count)) " × " (prose(&items.description)) " · " (TimeFormatter::UTC.full(items.last_time)) }
+        }
     } }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
+use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 use maud::{Markup, html};
@@ -55,6 +56,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let delivery = api.messages().list_providers(pb::ListProvidersRequest::default()).await?.into_inner();
     let topic = api.document_json("Topic", save::TOPIC).await.unwrap_or_default();
     let brand = api.document_json("Brand", "default").await.unwrap_or_default();
+    let settings = api.cluster().get_settings(admin::GetSettingsRequest {}).await?.into_inner();
     let form = |step, inputs: Markup| {
         let inputs = html! { div.fields { (inputs) p { button.primary { "Save and continue" } } } };
         context.form(FormAction::SetUp, &[("step", step), ("version", &version)], &inputs)
@@ -107,6 +109,11 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 (preview::for_brand(None))
                 section.sheet.fields {
                     h2 { "After that" }
+                    p.hint {
+                        "A subscriber who opens an account in your shop "
+                        @if topic.is_null() || settings.merge_subscribers == "on" { "becomes one customer with it." }
+                        @else { "stays a second customer, until an administrator runs " code { "baton cluster settings --merge-subscribers on" } "." }
+                    }
                     a href=(starter("Sign-up form")) { "Add a sign-up form" }
                     a href=(starter("Welcome")) { "Welcome new subscribers" }
                     a href=(PageUrl::editor("Revenue", "default")) { "Define revenue" }

@@ -170,7 +170,7 @@ fn add_needed(names: &mut BTreeSet<DocumentKey>, set: &Definitions) {
         if let Some(journey) = set.journeys.get(name.1.as_str()).filter(|_| name.0 == DocumentKind::Journey)
             && matches!(journey.entry.on, EntryTrigger::Event(_))
         {
-            let others = set.entered_by(&journey.entry.on).iter();
+            let others = journey.entry.triggers().flat_map(|trigger| set.entered_by(&trigger));
             let others = others.filter(|other| !journey.sensitive.is_empty() || !other.sensitive.is_empty());
             needed.extend(others.map(|other| (DocumentKind::Journey, other.id.to_string())));
         }

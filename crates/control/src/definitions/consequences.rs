@@ -150,7 +150,7 @@ pub(super) fn mistake_warnings(
         if !dependants.is_disjoint(&names) {
             warnings.extend(
                 templates
-                    .leftovers(id)
+                    .likely_mistakes(id)
                     .into_iter()
                     .map(|(location, code, message)| location.diagnostic(document, code, message)),
             );

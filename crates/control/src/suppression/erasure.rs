@@ -5,7 +5,9 @@
 //! restore can repeat them.
 
 use baton_governance::destination;
+use baton_model::confirmation::{SIGN_UP_PREFIX, normalise_mailbox};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, Tombstone};
+use baton_model::format::DataFormat;
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::suppression::{
     CanonicalAddress, DestinationAddress, SuppressionAction, SuppressionEntry, SuppressionStatement,
@@ -29,6 +31,11 @@ impl ListHasher {
             slot: Slot::for_customer(WorkspaceId(0), customer),
             hash: self.hash(&["customer", customer.as_str()]).0,
         }
+    }
+
+    /// The name of the list that the pending sign-ups of a mailbox are on, by which an erasure finds them.
+    pub fn sign_up_list(&self, email: &str) -> String {
+        format!("{SIGN_UP_PREFIX}{:032x}", self.hash(&["sign-ups", &normalise_mailbox(email)]).0)
     }
 
     /// Identifies the secret without revealing it. Hashes of different secrets cannot be compared.
@@ -74,11 +81,15 @@ impl SuppressionList {
     /// them.
     pub async fn erase(&self, tombstones: Vec<Tombstone>, shared: Vec<u128>) -> Result<(), SuppressionError> {
         self.catch_up().await?;
+        let marks_addresses = self.system.format() >= DataFormat::SUBSCRIBERS;
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
             for tombstone in &tombstones {
                 for address in &tombstone.addresses {
                     let record = rows::record(records, ListKey(address.key))?;
+                    if marks_addresses && address.is_current && tombstone.expiry.is_none() {
+                        changes.push(vec![SuppressionChange::MarkErased(ListKey(address.key))]);
+                    }
                     let is_missing = |RetainedOptOut { cause, scope, at }: &&RetainedOptOut| {
                         record
                             .as_ref()

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use baton_model::address::AddressHash;
+use baton_model::confirmation::covers_channel;
 use baton_model::event::{Event, EventWarning};
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::CustomerRecipient;
@@ -81,7 +82,7 @@ impl SuppressionList {
         mut relevant: Vec<RelevantEvent>,
         results: &mut [EventOutcome],
     ) {
-        relevant.retain(|event| matches!(results[event.index], EventOutcome::Accepted(_) | EventOutcome::Duplicate));
+        relevant.retain(|event| matches!(results[event.index], EventOutcome::Accepted(_) | EventOutcome::Duplicate(_)));
         if relevant.is_empty() {
             return;
         }
@@ -175,7 +176,7 @@ impl SuppressionList {
                 EventSubject::Token(token, stated_at) => {
                     // The profile lacks the device if the customer is parked (suspended after failures), because their
                     // events are stored but not applied. The event's time is used then.
-                    let is_stored = results[index] != EventOutcome::Duplicate
+                    let is_stored = !matches!(results[index], EventOutcome::Duplicate(_))
                         && profile.barred.iter().all(|barred| barred.address != AddressHash::new(&token));
                     let event_time = is_stored.then(|| stated_at.unwrap_or(now).min(now));
                     let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(event_time);
@@ -205,10 +206,9 @@ impl SuppressionList {
         let all = self.listed(addresses).await?;
         let mut lifts = Vec::new();
         for ((opt_in, channel), mut listed) in pairs.into_iter().zip(all) {
-            let stated = opt_in
-                .profile
-                .subscription(Some(&opt_in.topic))
-                .filter(|stated| stated.value == Subscription::Subscribed);
+            let stated = opt_in.profile.subscription(Some(&opt_in.topic)).filter(|stated| {
+                stated.value == Subscription::Subscribed && covers_channel(&stated.source, channel.kind)
+            });
             let Some(stated) = stated else { continue };
             for record in &mut listed.own {
                 record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe);
@@ -219,7 +219,7 @@ impl SuppressionList {
             let person = CustomerRecipient { id: &opt_in.customer, profile: &opt_in.profile };
             let is_newer =
                 |entry: &SuppressionEntry| stated.reverses(&StatedFact::new(Subscription::Unsubscribed, entry.at, ""));
-            if person.subscribed_at(Some(&opt_in.topic)).is_some() {
+            if person.subscribed_at(Some(&opt_in.topic), channel.kind).is_some() {
                 for record in listed.own.iter_mut().chain(&mut listed.former) {
                     record.entries.retain(|entry| !is_newer(entry));
                 }

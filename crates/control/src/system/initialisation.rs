@@ -91,10 +91,13 @@ impl SystemGroup {
         let secured_keyring = init.closed.then(|| keyring_write(&Keyring { is_secured: true, ..Keyring::default() }));
         let merge = MergeSettings {
             mode: settings.merge,
-            was_never_off: settings.format_max >= DataFormat::PERSONAL_OPT_OUTS.0,
+            subscribers: Some(settings.merge_subscribers)
+                .filter(|_| settings.format_max >= DataFormat::SUBSCRIBERS.0)
+                .unwrap_or_default(),
+            was_never_off: settings.merge != MergeMode::Off && settings.format_max >= DataFormat::PERSONAL_OPT_OUTS.0,
             ..MergeSettings::default()
         };
-        let merge = (merge.mode != MergeMode::Off).then(|| merges::settings_write(&merge));
+        let merge = merge.is_enabled().then(|| merges::settings_write(&merge));
         let secrets = link_key.into_iter().chain(token).chain(secured_keyring);
         let rows = [cluster_write(&record), node_write(&first)]
             .into_iter()

@@ -44,6 +44,9 @@ pub enum ConversationVerb {
         /// Channel to reply on, instead of the one on which the customer last wrote
         #[arg(long, value_name = "ID")]
         channel: Option<String>,
+        /// Address of an unverified message to reply to, instead of the customer's
+        #[arg(long, value_name = "ADDRESS")]
+        to: Option<String>,
     },
     /// Add a note that the customer does not see
     Note {
@@ -96,9 +99,14 @@ impl ConversationVerb {
             }
             Self::Take(target) => (AgentAction::Take, base(target)),
             Self::Release(target) => (AgentAction::Release, base(target)),
-            Self::Reply { target, text, channel } => (
+            Self::Reply { target, text, channel, to } => (
                 AgentAction::Reply,
-                pb::ConversationAction { text, channel: channel.unwrap_or_default(), ..base(target) },
+                pb::ConversationAction {
+                    text,
+                    channel: channel.unwrap_or_default(),
+                    to: to.unwrap_or_default(),
+                    ..base(target)
+                },
             ),
             Self::Note { target, text } => (AgentAction::Note, pb::ConversationAction { text, ..base(target) }),
             Self::Close { target, cancel_waiting } => {
@@ -171,6 +179,15 @@ fn format_list(conversations: impl IntoIterator<Item = pb::Conversation>) -> Str
     )
 }
 
+/// A provider may report a failure after it has accepted the message.
+fn message_state(message: pb::Message) -> String {
+    match (message.bounce_time, message.undeliver_time) {
+        (Some(_), _) => "bounced".to_owned(),
+        (None, Some(_)) => "undelivered".to_owned(),
+        (None, None) => message.state,
+    }
+}
+
 fn format_thread(thread: pb::Thread) -> String {
     let mut parts = vec![format_list(thread.conversation)];
     for entry in thread.entries {
@@ -179,17 +196,29 @@ fn format_thread(thread: pb::Thread) -> String {
             entry.r#type,
             entry.author,
             entry.channel_type,
-            entry.message.unwrap_or_default().state,
+            if entry.unverified_address.is_empty() {
+                String::new()
+            } else {
+                format!("unverified: {}", entry.unverified_address)
+            },
+            entry.message.map(message_state).unwrap_or_default(),
             if entry.full_text.is_empty() { "" } else { "(`-o json` also has its quoted text)" }.to_owned(),
         ];
         let heading = facts.into_iter().filter(|fact| !fact.is_empty()).collect::<Vec<_>>().join("  ");
-        let lines = [&heading, &entry.subject, &entry.text].into_iter().flat_map(|text| text.lines());
+        let files: Vec<_> = entry.attachments.iter().map(|name| format!("attachment: {name}")).collect();
+        let lines = [&heading, &entry.subject, &entry.text].into_iter().chain(&files).flat_map(|text| text.lines());
         parts.push(lines.map(|line| one_line(line, line.len())).collect::<Vec<_>>().join("\n  "));
     }
-    let routes = thread
-        .routes
-        .into_iter()
-        .map(|route| [route.channel, route.address, format_time(route.window_end_time), route.refusal]);
+    let unverified = thread.unverified_routes.into_iter();
+    let routes =
+        thread
+            .routes
+            .into_iter()
+            .chain(unverified.map(|route| pb::ReplyRoute {
+                address: format!("{} (unverified: needs `--to`)", route.address),
+                ..route
+            }))
+            .map(|route| [route.channel, route.address, format_time(route.window_end_time), route.refusal]);
     parts.push(table(["REPLY ON", "ADDRESS", "UNTIL", "NOT POSSIBLE BECAUSE"], routes));
     parts.join("\n\n")
 }

@@ -6,7 +6,7 @@ mod send;
 
 use crate::{CliError, ClusterConnection, CommandOutput};
 
-pub(super) use send::{object, pair};
+pub(super) use send::{object, pair, with_warnings};
 
 /// Send events.
 #[derive(Debug, clap::Subcommand)]

@@ -44,6 +44,8 @@ paged_calls! {
     backups.restore_erasures(admin::RestoreErasuresRequest) -> admin::RestoreErasuresResponse;
     catalogs.list(pb::ListItemsRequest) -> pb::ListItemsResponse;
     cluster.get_audit_log(admin::GetAuditLogRequest) -> admin::AuditLog;
+    contacts.list_pairs(pb::ListPairsRequest) -> pb::ListPairsResponse;
+    contacts.undo_import(pb::UndoContactImportRequest) -> pb::UndoContactImportResponse;
     conversations.list(pb::ListConversationsRequest) -> pb::ListConversationsResponse;
     customers.export(pb::ExportCustomerRequest) -> pb::ExportCustomerResponse;
     customers.list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;

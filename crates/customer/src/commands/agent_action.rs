@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{EnrolmentData, SendIntent, SendLedger};
+use baton_governance::{EnrolmentData, Provenance, SendIntent, SendLedger};
 use baton_model::conversation::{ACTION_MARK, AGENT_REPLY_ID, AgentAction, ConversationState, is_cancellable};
 use baton_model::event::Event;
 use baton_model::history::StoredEvent;
@@ -20,13 +20,13 @@ use super::{approve, ingest};
 use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
-use crate::{CommandResponse, IngestVerdict, conversation};
+use crate::{CommandResponse, EventArrival, IngestVerdict, conversation};
 
 /// Applies an action. The event's [`ACTION_MARK`] has the revision of the conversation that the agent has seen. That
 /// value is not stored, so a replay skips the check for conflicts.
 pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) -> Result<CommandResponse, AbortReason> {
     if ingest::is_duplicate(turn, &event) {
-        return Err(AbortReason::Duplicate);
+        return Err(AbortReason::Duplicate(None));
     }
     let agent = event.properties.text("agent").and_then(|name| Owner::new(name).ok()).ok_or(AbortReason::Unknown)?;
     fire_timers::fire_due(turn);
@@ -35,8 +35,11 @@ pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) ->
     }
     event.context = event.context.with(ACTION_MARK, Value::Bool(true));
     let at = turn.at;
-    let event =
-        ingest::store(turn, event, ingest::EventTiming { occurred_at: at, from_the_future: false, historical: false });
+    let event = ingest::store(
+        turn,
+        event,
+        ingest::EventTiming { occurred_at: at, arrival: EventArrival::Normal, historical: false },
+    );
     turn.changed_facts.events.push(event.name.clone());
     let conversation = conversation::edit(turn);
     match action {
@@ -102,7 +105,11 @@ fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     // A WhatsApp reply must expire with the reply window, which the customer's last message opened.
     let window = conversation::edit(turn).whatsapp.as_ref().filter(|_| channel.kind == ChannelKind::Whatsapp);
     let defer_base = window.map_or(event.occurred_at, |(opened_at, _)| *opened_at);
-    let enrolment_data = EnrolmentData { event: Arc::clone(event), context: None };
+    // The agent may have chosen an address from which an unverified message came.
+    let chosen = channel.address_trait().zip(event.properties.get("to"));
+    let traits = chosen.into_iter().map(|(name, address)| (name.to_owned(), address)).collect();
+    let event = Provenance { traits, ..Provenance::default() }.attach(event);
+    let enrolment_data = EnrolmentData { event, context: None };
     let (id, decided) = turn.govern(|ledger, policy_context, _| {
         baton_governance::send_detached(&intent, &channel.id, enrolment_data, defer_base, ledger, policy_context)
     })?;

@@ -1,36 +1,35 @@
 //! Ingests an event: validates it, updates the profile and the history, and lets journeys react.
 //!
 //! Duplicates and rejected events write nothing. A *historical* event is stored for rules to read, but triggers no
-//! journey. An *unsigned* event came from a browser, and anyone could have sent it. A *turn* is the decision in
-//! progress.
+//! journey. If it is historical only because it is *late*, it still ends older enrolments. An *unsigned* event came
+//! from a browser, and anyone could have sent it. A *turn* is the decision in progress.
 
 mod timing;
+mod warnings;
 
 use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED};
-use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
-use baton_model::event::{Event, EventWarning};
+use baton_model::decision::DecisionCause;
+use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::inbox;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::JourneyId;
 
-use crate::phases::{fire_timers, goals, measures, pass};
+use crate::phases::{entries, exits, fire_timers, goals, measures, pass};
 use crate::profile::{self, EventTimes};
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
 use crate::unsigned::{self, is_unsigned, was_unsigned};
-use crate::{CommandResponse, EventRejection, HistoryInput, IngestVerdict, merge, provenance};
+use crate::{CommandResponse, EventArrival, EventRejection, HistoryInput, IngestVerdict, merge, provenance};
 pub(crate) use timing::{EventTiming, resolve_timing};
 
 /// Ingests an event from a client.
 pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandResponse, AbortReason> {
-    if is_duplicate(turn, &event) {
-        return Err(AbortReason::Duplicate);
-    }
+    check_new(turn, &event)?;
     let timing = resolve_timing(&event, turn.at, turn.environment.settings).map_err(AbortReason::Rejected)?;
     let started = check_started(turn, &event)?;
     fire_timers::fire_due(turn);
@@ -38,14 +37,17 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
     let sensitive = turn.current.index.extract_sensitive(&mut event);
     let provenance = Provenance { sensitive, ..provenance::for_incoming_event(turn, &event) };
     update_profile(turn, &mut event, timing, &provenance)?;
-    let warning = no_effect_warning(turn, &event, &provenance);
+    let mut warning = warnings::no_effect(turn, &event, &provenance);
     provenance::track_guest(turn, &event, &provenance);
+    let is_trusted = provenance.trust == EventTrust::Customer;
     turn.note_provenance(provenance);
     let merge = merge::claim::requested_by(turn, &event);
     turn.starts_merge = matches!(merge, Some((_, None)));
     let is_marked_historical = event.historical;
     let stored = store(turn, event, timing);
-    if !is_marked_historical && (!timing.historical || !was_unsigned(&stored)) {
+    // An unverified message is marked as historical only so that no journey reacts to it.
+    let is_backfill = is_marked_historical && baton_model::conversation::unverified_sender(&stored).is_none();
+    if !is_backfill && (!timing.historical || !was_unsigned(&stored)) {
         crate::conversation::receive(turn, &stored);
     }
     turn.changed_facts.events.push(stored.name.clone());
@@ -55,23 +57,34 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
         if !was_unsigned(&stored) {
             goals::observe_historical(turn, &stored);
         }
+        if timing.arrival == EventArrival::Late {
+            if is_trusted {
+                exits::check_late(turn, &stored);
+                warning = warning.or_else(|| warnings::too_late_for_wait(turn, &stored));
+            }
+            entries::refuse_late(turn, &stored);
+        }
     } else {
-        pass::react(turn, Stimulus::Event(stored));
+        pass::react(turn, Stimulus::Event(Arc::clone(&stored)));
+        warning = warning.or_else(|| warnings::end_without_key(turn, &stored));
     }
     if let Some((visitor, refusal)) = merge {
         merge::claim::open_or_refuse(turn, visitor, refusal, !timing.historical);
     }
-    let warning = started
-        .and_then(|journey| not_started_warning(&journey, &turn.output.records[earlier_records..], timing))
-        .or(warning);
-    Ok(CommandResponse::Ingest(warning.map_or(IngestVerdict::Accepted, IngestVerdict::Warned)))
+    let mut warnings = warnings::refusals(turn, &turn.output.records[earlier_records..], started.as_ref());
+    warnings
+        .extend(started.filter(|_| timing.historical && warnings.is_empty()).as_ref().map(warnings::historical_start));
+    warnings.extend(warning);
+    Ok(CommandResponse::Ingest(if warnings.is_empty() {
+        IngestVerdict::Accepted
+    } else {
+        IngestVerdict::Warned(warnings)
+    }))
 }
 
 /// Fails if the event would be a duplicate or be rejected. The caller must discard the turn.
 pub(super) fn screen(turn: &mut Turn<'_>, mut event: Event) -> Result<(), AbortReason> {
-    if is_duplicate(turn, &event) {
-        return Err(AbortReason::Duplicate);
-    }
+    check_new(turn, &event)?;
     let timing = resolve_timing(&event, turn.at, turn.environment.settings).map_err(AbortReason::Rejected)?;
     check_started(turn, &event)?;
     let provenance = provenance::for_incoming_event(turn, &event);
@@ -81,7 +94,7 @@ pub(super) fn screen(turn: &mut Turn<'_>, mut event: Event) -> Result<(), AbortR
 /// Ingests an event that Baton generated, for example in an `emit` step. It is a separate input, and occurs when its
 /// step was due.
 pub(crate) fn ingest_emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<StoredEvent> {
-    let timing = EventTiming { occurred_at: turn.due, from_the_future: false, historical: false };
+    let timing = EventTiming { occurred_at: turn.due, arrival: EventArrival::Normal, historical: false };
     // The step has already recorded a consent or subscription change, because only the step knows whether it may
     // reverse an opt-out.
     if !profile::is_statement(&event)
@@ -105,6 +118,11 @@ pub(super) fn is_duplicate(turn: &Turn<'_>, event: &Event) -> bool {
     turn.log.is_duplicate(event, turn.at, turn.environment.settings)
 }
 
+/// Fails if the event is a duplicate.
+pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReason> {
+    if is_duplicate(turn, event) { Err(AbortReason::Duplicate(warnings::reused_id(turn, event))) } else { Ok(()) }
+}
+
 /// The journey that the event is to start, if any. Refuses the event if that journey has no API entry.
 fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, AbortReason> {
     if event.name.as_str() != JOURNEY_STARTED {
@@ -122,37 +140,6 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Ab
     };
     let field = format!("properties.{JOURNEY_PROPERTY}");
     Err(AbortReason::Rejected(EventRejection { reason: ReasonCode::InvalidEvent, field, detail }))
-}
-
-/// The warning about a start that did not lead to an entry. It omits the details of the reason, so that nodes can count
-/// identical warnings together.
-fn not_started_warning(journey: &JourneyId, records: &[DecisionRecord], timing: EventTiming) -> Option<EventWarning> {
-    let refusal = records.iter().find_map(|record| match &record.verdict {
-        DecisionOutcome::Entered(enrolled) if enrolled.journey == *journey => Some(None),
-        DecisionOutcome::EntryRefused { journey: refused, reason } if refused == journey => Some(Some(reason)),
-        _ => None,
-    });
-    let why = match refusal.flatten() {
-        _ if timing.historical => "historical: the event is marked as historical, or is too old to trigger journeys",
-        Some(reason) if reason.code == ReasonCode::AlreadyLive => {
-            "already_live: the customer is still enrolled; each start needs its own value of `entry.key`"
-        }
-        reason => reason?.name(),
-    };
-    let message = format!("the customer did not enter `{journey}`: {why}");
-    Some(EventWarning::new("not_started", &format!("properties.{JOURNEY_PROPERTY}"), message))
-}
-
-/// Returns a warning if the event is from a guest (another person in the customer's browser), or is an opt-in that an
-/// opt-out overrules.
-fn no_effect_warning(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Option<EventWarning> {
-    if provenance.is_guest() {
-        let message = "the address is not that of the customer who signed in under this anonymous id, so it is used \
-                       only for the guest's transactional messages: reset the anonymous id at sign-out";
-        return Some(EventWarning::new("guest", "traits", message.to_owned()));
-    }
-    let preference = profile::statement_of(event, turn.at).ok()??.value;
-    (!preference.is_opt_out() && turn.state.profile.has_opted_out(&preference)).then(EventWarning::opt_out_kept)
 }
 
 /// Removes a message from the inbox, if the event dismisses one.
@@ -186,7 +173,7 @@ fn update_profile(
         merge::profile::after_visitor_event(turn, event.clone(), times)
     } else {
         dismiss(turn, event);
-        profile::after_event(&turn.state.profile, event, times, turn.log)
+        profile::after_event(&turn.state.profile, event, times, turn.log, turn.environment.settings.format)
     };
     let Some(profile) = after.map_err(AbortReason::Rejected)? else {
         return Ok(());
@@ -218,9 +205,10 @@ pub(super) fn store(turn: &mut Turn<'_>, mut event: Event, timing: EventTiming) 
     let traits = std::mem::take(&mut event.traits);
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(to_stored_event(event, timing, turn.state.head.next_input, turn.at));
+    merge::subscribers::observe(turn, &stored, &traits);
     turn.open_input(
         DecisionCause::Event(stored.message_id.clone()),
-        HistoryInput::Event { event: Arc::clone(&stored), traits, from_the_future: timing.from_the_future },
+        HistoryInput::Event { event: Arc::clone(&stored), traits, arrival: timing.arrival },
     );
     turn.log.insert(Arc::clone(&stored));
     stored
@@ -249,5 +237,5 @@ pub(crate) fn to_stored_event(
 
 /// Returns the timing of an event whose decision failed: it occurred on receipt, and triggers nothing.
 pub(super) fn failed_event_timing(at: jiff::Timestamp) -> EventTiming {
-    EventTiming { occurred_at: at, from_the_future: false, historical: true }
+    EventTiming { occurred_at: at, arrival: EventArrival::Normal, historical: true }
 }

@@ -362,6 +362,9 @@ fn build_permit(
     let kind = &*send.kind;
     let is_to_customer = kind.is_to_customer();
     let topic = kind.topic.clone().filter(|_| !provenance.is_guest());
+    let journey = turn.environment.library.version(kind.version).and_then(|it| it.journeys.get(&kind.journey));
+    let own_zone = turn.state.zone.get().filter(|_| is_to_customer && !provenance.is_guest());
+    let zone = own_zone.or_else(|| journey?.timezone.as_ref()).unwrap_or(&turn.environment.settings.fallback_zone);
     let recipient = addresses::recipient(&turn.state.profile, provenance);
     DeliveryPermit {
         send: send.id,
@@ -383,6 +386,7 @@ fn build_permit(
         providers: contents.providers,
         customer: recipient.traits.clone(),
         language: Language::from_profile(&recipient).filter(|_| is_to_customer),
+        zone: zone.clone(),
         event: contents.enrolment_data.as_ref().map(|data| event_fields(&data.event)).unwrap_or_default(),
         context: contents.enrolment_data.as_ref().map(|data| data.context().to_fields()).unwrap_or_default(),
         enrolment_data: contents.enrolment_data,

@@ -21,7 +21,7 @@ use super::{Customer, empty_decision};
 use crate::{
     AddressChange, CommandResponse, CrossCustomerRequest, CrossCustomerTask, CustomerCommand, CustomerIdentity,
     Decision, DecisionEnvironment, Enrolment, Enrolments, EventRejection, IngestVerdict, MergeClaim, MergeStep,
-    PermitResponse, SegmentMemberChange, TimerChange, profile,
+    PermitResponse, SegmentMemberChange, SetChange, TimerChange, profile,
 };
 
 /// Why a customer has no state.
@@ -187,6 +187,7 @@ impl Customer {
             memberships: memberships.collect(),
             approvals: Enrolments::default().approvals_since(&state.enrolments),
             queue: Enrolments::default().queue_change_since(&state.enrolments),
+            sets: SetChange::between(&state.profile, &Profile::default()),
             addresses: AddressChange::between(&state.profile, &Profile::default()),
             timers: state
                 .timers

@@ -121,7 +121,10 @@ fn enrolment<'t>(turn: &'t Turn<'_>, journey: &Journey) -> Option<&'t Enrolment>
 fn newest_event(turn: &Turn<'_>, journey: &Journey) -> Option<Arc<StoredEvent>> {
     let events = turn.log.events();
     match &journey.entry.on {
-        EntryTrigger::Event(name) => events.named_within(name, None, Timestamp::MAX).next_back().cloned(),
+        EntryTrigger::Event(_) => {
+            let newest = |name| events.named_within(name, None, Timestamp::MAX).next_back();
+            journey.entry.events.iter().filter_map(newest).max_by_key(|event| event.occurred_at).cloned()
+        }
         EntryTrigger::Started(id) => {
             let name: EventName = JOURNEY_STARTED.parse().ok()?;
             let starts = |event: &&Arc<StoredEvent>| {

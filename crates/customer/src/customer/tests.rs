@@ -6,6 +6,7 @@
 
 mod corrections;
 mod erasure;
+mod event_order;
 mod expensive_rules;
 mod explanations;
 mod failed_timers;
@@ -191,11 +192,12 @@ fn enrol_until_full(fixture: &mut Fixture, bytes: usize) -> usize {
         let id = letter.message_id.as_str().into();
         letter.properties = properties([("letter", id), ("text", Value::String("x".repeat(bytes)))]);
         let decision = fixture.apply(CustomerCommand::Ingest(Box::new(letter)));
-        assert_eq!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted));
         if let DecisionOutcome::EntryRefused { reason, .. } = &decision.records[0].verdict {
             assert_eq!(reason.code, ReasonCode::CustomerTooLarge);
+            assert!(matches!(decision.response, CommandResponse::Ingest(IngestVerdict::Warned(_))));
             return count;
         }
+        assert_eq!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted));
     }
     unreachable!("the loop ends only by returning")
 }
@@ -268,7 +270,7 @@ fn duplicates_are_detected_for_seven_days_even_if_the_event_was_removed() {
     assert!(fixture.customer.history().len() < 10, "the oldest were removed");
     fixture.now += SignedDuration::from_hours(7 * 24);
     assert_nothing_written(&fixture.apply(large(0)));
-    assert_eq!(fixture.apply(large(0)).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    assert_eq!(fixture.apply(large(0)).response, CommandResponse::Ingest(IngestVerdict::Duplicate(None)));
     fixture.now += SignedDuration::from_hours(1);
     assert_eq!(fixture.apply(large(0)).response, CommandResponse::Ingest(IngestVerdict::Accepted));
 }
@@ -300,7 +302,7 @@ fn a_retry_of_a_dead_lettered_event_is_a_duplicate() {
     let decision = fixture.apply(CustomerCommand::SetAside { failed, dead_letter: "letter-1".to_owned() });
     assert_eq!((decision.response, decision.history.len()), (CommandResponse::SetAside { parked: false }, 1));
     assert!(fixture.customer.history().is_empty());
-    assert_eq!(fixture.apply(sign_up("m1")).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    assert_eq!(fixture.apply(sign_up("m1")).response, CommandResponse::Ingest(IngestVerdict::Duplicate(None)));
 }
 
 #[test]
@@ -354,7 +356,7 @@ fn a_parked_customer_decides_nothing_until_resumed() {
         assert_eq!(decision.response, CommandResponse::Parked);
         assert_nothing_written(&decision);
     }
-    assert_eq!(fixture.apply(sign_up("m1")).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    assert_eq!(fixture.apply(sign_up("m1")).response, CommandResponse::Ingest(IngestVerdict::Duplicate(None)));
     assert_eq!(fixture.customer.parked(DefinitionsVersion(1)).unwrap().dead_letter, "m3");
     assert_eq!(fixture.apply(resume()).response, CommandResponse::Done);
     assert_eq!(fixture.apply(sign_up("m4")).response, CommandResponse::Ingest(IngestVerdict::Accepted));
@@ -377,4 +379,14 @@ fn expired_events_are_removed_in_batches() {
     }
     let kept = fixture.customer.history().len();
     assert!((400..=408).contains(&kept), "{kept} events are kept");
+}
+
+#[test]
+fn a_shortened_retention_applies_to_an_idle_customer_at_once() {
+    let mut fixture = Fixture::new();
+    fixture.apply(CustomerCommand::Ingest(Box::new(event("m1", EventKind::Track, "Visited"))));
+    fixture.now += SignedDuration::from_hours(24 * 40);
+    assert!(fixture.apply(CustomerCommand::Wake).history.is_empty());
+    fixture.settings.history_retention = SignedDuration::from_hours(24 * 21);
+    assert!(!fixture.apply(CustomerCommand::Wake).history_removed.is_empty());
 }

@@ -26,7 +26,7 @@ fn check(inputs: &[(i64, u64, &str)], parked_since: Option<i64>) {
             other => panic!("{other}"),
         };
         let at = start + SignedDuration::from_secs(second);
-        HistoryRow { number: InputNumber(1), at, version: DefinitionsVersion(version), input }
+        HistoryRow { number: InputNumber(1), at, version: DefinitionsVersion(version), format: None, input }
     };
     let rows: Vec<HistoryRow> = inputs.iter().copied().map(row).collect();
     let mut failures = Arc::new(DecisionFailures::default());

@@ -6,7 +6,7 @@ use std::mem;
 use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
-use baton_journey::journey::ReentryPolicy;
+use baton_journey::journey::{OnDuplicateKey, ReentryPolicy};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::merged_from;
@@ -114,11 +114,16 @@ fn apply_missed_events(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
 }
 
 /// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else
-/// the primary's.
+/// the one whose event would have replaced the other, or else the primary's.
 fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
     let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
     let ending = if let Some(ours) = find_duplicate(enrolment, &turn.state.enrolments) {
-        let loser = if sent(enrolment.id) > sent(ours) { ours } else { enrolment.id };
+        let replaces =
+            turn.journey_of(enrolment).is_some_and(|it| it.reentry.on_duplicate_key != OnDuplicateKey::Ignore);
+        let is_newer = replaces
+            && turn.supports(DataFormat::EVENT_ORDER)
+            && turn.enrolment(ours).is_some_and(|ours| ours.event.occurred_at < enrolment.event.occurred_at);
+        let loser = if (sent(enrolment.id), is_newer) > (sent(ours), false) { ours } else { enrolment.id };
         Some((loser, Reason::new(ReasonCode::AlreadyLive, "")))
     } else {
         let refusal = reentry_refusal(turn, enrolment, our_runs).or_else(|| entries::capacity_refusal(turn, enrolment));

@@ -8,7 +8,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use baton_model::address::AddressHash;
+use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::Event;
+use baton_model::format::DataFormat;
 use baton_model::permission::{PreferenceStatement, StatementBasis};
 use baton_model::profile::{BlockedAddress, Profile};
 use baton_model::reason::{Reason, ReasonCode};
@@ -48,6 +50,9 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     merge_last_seen(&mut merged, theirs);
     merged.pause = theirs.pause.iter().chain(&ours.pause).max_by_key(|it| it.until.unwrap_or(Timestamp::MAX)).cloned();
     let dropped = merge_traits(&mut merged, &shared, is_visitor, &current.taxonomy);
+    if turn.supports(DataFormat::FAN_OUTS) {
+        merge_lists(&mut merged, &ours, &shared);
+    }
     if dropped > 0 {
         let detail = format!("the profile is full, so traits of the merged customer were dropped: {dropped}");
         turn.record_limit_reached(Reason::new(ReasonCode::CustomerTooLarge, detail));
@@ -72,7 +77,7 @@ pub(crate) fn after_visitor_event(
 ) -> Result<Option<Profile>, EventRejection> {
     if device::is_removal(&event) {
         event.traits.clear();
-        return profile::after_event(&turn.state.profile, &event, times, turn.log);
+        return profile::after_event(&turn.state.profile, &event, times, turn.log, turn.environment.settings.format);
     }
     unsigned::restricted_profile_after(turn, &mut event, times, |before, after| {
         unsigned::mark_and_compare(turn, before, after) && before.suppressed == after.suppressed
@@ -155,6 +160,18 @@ fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
         merged.traits.remove("phone");
     }
     dropped
+}
+
+/// The person stays on the lists of both ids, as far as they fit.
+fn merge_lists(merged: &mut Profile, ours: &Profile, theirs: &Profile) {
+    let [Some(Value::List(ours)), Some(Value::List(theirs))] = [ours, theirs].map(|it| it.trusted_trait(LISTS_TRAIT))
+    else {
+        return;
+    };
+    let both = Value::List(ours.iter().chain(theirs.iter().filter(|name| !ours.contains(name))).cloned().collect());
+    if merged.weight() + both.weight() <= Profile::WEIGHT_MAX {
+        merged.traits.insert(LISTS_TRAIT.to_owned(), both);
+    }
 }
 
 fn merge_devices(merged: &mut Profile, theirs: &Profile) {

@@ -6,7 +6,7 @@ use baton_model::ids::EnrolmentId;
 
 use super::attribution;
 use super::goals::GoalSignal;
-use super::{exits, goals, waits};
+use super::{event_order, exits, goals, waits};
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
@@ -14,16 +14,23 @@ use crate::turn::Turn;
 /// Lets every live enrolment react.
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, changed_facts: &ChangedFacts) {
     let mut reached = Vec::new();
+    let mut ended = Vec::new();
     for id in in_priority_order(turn) {
         if let Some(event) = stimulus.event() {
             reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
         }
+        let at_risk = stimulus.event().and_then(|event| event_order::with_exit_on(turn, id, event));
         if exits::check(turn, id, stimulus, changed_facts).is_continue() {
             waits::check_or_exit(turn, id, stimulus, changed_facts);
+        } else {
+            ended.extend(at_risk);
         }
     }
     if let Some(event) = stimulus.event() {
         goals::finish(turn, event, reached, attribution::credit);
+        for enrolment in &ended {
+            event_order::enter_ignored_trigger(turn, enrolment, event);
+        }
     }
 }
 

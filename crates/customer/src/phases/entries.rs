@@ -14,6 +14,7 @@ use baton_governance::Provenance;
 use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, journey_started_by};
 use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::event::Event;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, Run};
 use baton_model::reason::{Reason, ReasonCode};
@@ -24,7 +25,7 @@ use baton_model::text_id::{CorrelationKey, SegmentId};
 use super::exits::{EnrolmentExit, exit};
 use super::participants::{self, ExperimentEntry};
 use super::transitions::arrive;
-use super::{experiments, patterns};
+use super::{digest_items, experiments, patterns};
 use crate::commands::ingest;
 use crate::steps::emit;
 use crate::turn::Turn;
@@ -43,6 +44,19 @@ pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
     }
     if let Some(journey) = journey_started_by(&event.name, &event.properties) {
         try_enter(turn, current.entered_by(&EntryTrigger::Started(journey)), event);
+    }
+}
+
+/// Records a refusal for each journey that the event would have triggered, had it arrived in time.
+pub(crate) fn refuse_late(turn: &mut Turn<'_>, event: &StoredEvent) {
+    let current = Arc::clone(&turn.current);
+    let started = journey_started_by(&event.name, &event.properties).map(EntryTrigger::Started);
+    let started = started.iter().flat_map(|trigger| current.entered_by(trigger));
+    for journey in current.index.triggered_by(event).into_iter().chain(started) {
+        if !ignored::is_ignored(turn, journey, event) {
+            let detail = "the event is older than `cluster.trigger_max_age_hours`, and so counts as historical";
+            refuse(turn, journey, Reason::new(ReasonCode::TooOld, detail), Vec::new());
+        }
     }
 }
 
@@ -66,7 +80,7 @@ pub(super) fn enter_with_generated_event(turn: &mut Turn<'_>, journey: &Arc<Jour
     try_enter(turn, std::slice::from_ref(journey), &event);
 }
 
-fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
+pub(super) fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
     // An unconfirmed sign-up has only a temporary id, and enters only the journey of its form.
     if turn.id.is_sign_up() && journey_started_by(&event.name, &event.properties).is_none() {
         return;
@@ -113,8 +127,25 @@ fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredE
                         ExperimentEntry { journey, key: key.as_ref(), context: &event.properties, enrolment: None };
                     participants::join_holdout(turn, entry, refusal::is_held_out(turn, journey), is_returning);
                 }
+                if reason.code == ReasonCode::ExitHolds {
+                    end_replaced(turn, journey, event);
+                }
                 refuse(turn, journey, reason, checks);
             }
+        }
+    }
+}
+
+/// Ends the enrolment that a trigger would have restarted, had an exit rule not already applied to the new one.
+fn end_replaced(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) {
+    if !turn.supports(DataFormat::EVENT_ORDER) || turn.provenance_of(event).is_guest() {
+        return;
+    }
+    let key = patterns::key_of(turn, journey, event);
+    if journey.reentry.on_duplicate_key == OnDuplicateKey::Restart {
+        digest_items::withdraw(turn, journey, key.as_ref());
+        if let Some(live) = refusal::find_live(turn, journey, key.as_ref()) {
+            exit(turn, live, EnrolmentExit::from_code(ReasonCode::Restarted, ""));
         }
     }
 }
@@ -151,8 +182,11 @@ fn enter(
             && theirs.is_guest() == provenance.is_guest()
             && (!theirs.is_guest() || theirs.traits == provenance.traits)
     };
+    if journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore && !provenance.is_guest() {
+        digest_items::withdraw(turn, journey, admitted.key.as_ref());
+    }
     let live = admitted.live.and_then(|_| turn.state.enrolments.live.values().find(is_same_person)).map(|live| live.id);
-    if live.is_none() && admitted.live.is_some() && turn.state.enrolments.live.len() >= Enrolments::LIVE_MAX {
+    if live.is_none() && admitted.live.is_some() && !refusal::has_free_place(turn, journey) {
         refuse(turn, journey, Reason::new(ReasonCode::LiveEnrolments, ""), checks);
         return None;
     }

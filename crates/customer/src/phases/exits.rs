@@ -9,12 +9,13 @@ use std::sync::Arc;
 use baton_journey::journey::{ExitRule, ExitTrigger, Journey};
 use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::format::DataFormat;
+use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::small_map::SmallMap;
 use jiff::Timestamp;
 
-use super::{experiments, goals, patterns};
+use super::{digest_items, event_order, experiments, goals, patterns};
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::steps::approval;
 use crate::stimulus::Stimulus;
@@ -90,13 +91,22 @@ pub(crate) fn check(
     let failures = turn.budget.failures();
     for rule in &journey.exits {
         let is_triggered = match &rule.trigger {
-            ExitTrigger::Event(pattern) => stimulus
-                .event()
-                .is_some_and(|event| patterns::matches(turn, pattern, &journey, id, key.as_ref(), event)),
+            ExitTrigger::Event(pattern) => {
+                stimulus.event().filter(|event| event.name == pattern.event).is_some_and(|event| {
+                    digest_items::apply_event(turn, &journey, id, pattern, event).unwrap_or_else(|| {
+                        patterns::matches(turn, pattern, &journey, id, key.as_ref(), event)
+                            && !event_order::predates(turn, event, id)
+                    })
+                })
+            }
             ExitTrigger::When(when) if is_flip_due || changed_facts.affects(when.reads()) => {
-                let outcome = turn.evaluate(when, EvaluationView::for_enrolment(&journey, id));
-                flips.note(outcome.next_flip);
-                outcome.value
+                let mut holds = |turn: &mut Turn<'_>, view: EvaluationView<'_>| {
+                    let outcome = turn.evaluate(when, view);
+                    flips.note(outcome.next_flip);
+                    outcome.value
+                };
+                let by_item = when.reads().context.then(|| digest_items::apply_rule(turn, &journey, id, &mut holds));
+                by_item.flatten().unwrap_or_else(|| holds(turn, EvaluationView::for_enrolment(&journey, id)))
             }
             ExitTrigger::When(_) => {
                 flips.all_evaluated = false;
@@ -115,6 +125,18 @@ pub(crate) fn check(
     }
     flips.store(turn, id);
     ControlFlow::Continue(())
+}
+
+/// Applies the exits of an event that is too old to do anything else.
+pub(crate) fn check_late(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
+    let stimulus = Stimulus::Event(Arc::clone(event));
+    for id in super::enrolments::in_priority_order(turn) {
+        // No wait follows, so it does not matter whether the enrolment has ended.
+        let _ = check(turn, id, &stimulus, &ChangedFacts::new(false, false));
+    }
+    if !turn.changed_facts.is_empty() {
+        super::pass::react_to_historical(turn);
+    }
 }
 
 /// Tracks the earliest flip of the exit rules, some of which may be skipped.

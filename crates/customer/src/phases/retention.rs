@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use baton_governance::SendLedger;
+use baton_model::decision::DecisionCause;
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::SendId;
@@ -26,7 +27,8 @@ const ROWS_REMOVED_MAX: u64 = 1_000;
 /// As [`ROWS_REMOVED_MAX`], for message ids that outlived their events.
 const DEDUP_ENTRIES_REMOVED_MAX: usize = 1_000;
 
-/// An idle customer whose rows expire week after week is woken only this often. Rows stay up to that much longer.
+/// An idle customer whose rows expire week after week is woken only this often, or fourteen times within a shorter
+/// history. Rows stay up to that much longer.
 const SWEEP_GAP_MIN: SignedDuration = SignedDuration::from_hours(28 * 24);
 
 /// An idle customer who has rows that will expire is woken at least this often, so that a retention that was shortened
@@ -133,10 +135,16 @@ pub(super) fn next_sweep(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Times
     let newest = marks.back()?.at.as_millisecond();
     let idle_since = if is_closed { newest } else { newest + millis(RetentionMarks::SPACING) };
     let from = if is_closed { turn.at.as_millisecond() } else { idle_since };
+    let is_scaled = turn.supports(DataFormat::SCALED_SWEEPS);
+    let gap = if is_scaled {
+        millis(SWEEP_GAP_MIN).min(millis(settings.history_retention) / 14)
+    } else {
+        millis(SWEEP_GAP_MIN)
+    };
     // `index` is that of the first mark after the oldest row.
     let expiry = |index: usize, retention: SignedDuration| {
         let oldest = marks.get(index).map(|mark| mark.at.as_millisecond()).or((!is_closed).then_some(idle_since))?;
-        Some((oldest + millis(retention)).max(from + millis(SWEEP_GAP_MIN)).min(idle_since + millis(retention)))
+        Some((oldest + millis(retention)).max(from + gap).min(idle_since + millis(retention)))
     };
     let inputs = expiry(marks.partition_point(|mark| mark.input <= head.first_input), seal::history_retention(turn));
     let records = expiry(marks.partition_point(|mark| mark.record <= head.first_record), settings.records_retention);
@@ -149,6 +157,23 @@ pub(super) fn next_sweep(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Times
     let claim = turn.state.identity.claimed_by.as_ref().map(|(_, until)| until.as_millisecond() + 1);
     let due = [inputs, records, ids, sends, claim].into_iter().flatten().min()?;
     Some(from_millis(due.min(latest)))
+}
+
+/// Whether the retention timer was armed under a longer retention than the current one.
+pub(crate) fn is_sweep_too_late(turn: &Turn<'_>) -> bool {
+    let armed = turn.state.timers.armed.get(&TimerKey::Retention);
+    turn.supports(DataFormat::SCALED_SWEEPS)
+        && next_sweep(turn, &ExpiredRows::default()).zip(armed).is_some_and(|(due, armed)| due < *armed)
+}
+
+/// Makes this decision a sweep, if the timer would come too late. Returns whether it did.
+pub(crate) fn sweep_early(turn: &mut Turn<'_>) -> bool {
+    let is_needed = is_sweep_too_late(turn);
+    if is_needed {
+        let timer = TimerKey::Retention;
+        turn.open_input(DecisionCause::Timer(timer.instant(turn.at)), HistoryInput::Timer { timer, due: turn.at });
+    }
+    is_needed
 }
 
 /// Whether the retention timer is all that happened in this decision.

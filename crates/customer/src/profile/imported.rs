@@ -2,9 +2,11 @@
 //! contact takes one decision.
 
 use baton_model::event::{Event, EventKind, IMPORTED};
+use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::{Consent, Subscription};
+use baton_model::suppression::ImportId;
 use baton_model::text_id::{PurposeId, TopicId};
 use baton_model::time::to_millis;
 use baton_model::value::{EncodedFields, Value};
@@ -13,6 +15,9 @@ use jiff::Timestamp;
 use crate::unsigned::is_unsigned;
 
 const FIELD: &str = "imported_consent";
+
+/// The field of the context that names an import whose consent the event removes.
+pub const UNDONE_IMPORT: &str = "undone_import";
 
 /// What a contact has agreed to in another product.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,6 +30,8 @@ pub struct ImportedConsent {
     pub source: String,
     /// When they agreed, if that is known.
     pub time: Option<Timestamp>,
+    /// The import, if the data format can record it.
+    pub import: Option<ImportId>,
 }
 
 impl ImportedConsent {
@@ -40,6 +47,7 @@ impl ImportedConsent {
             ("topics", Value::List(self.topics.iter().map(|id| id.as_str().into()).collect())),
             ("source", self.source.as_str().into()),
             ("time", self.time.map_or(Value::Null, |time| Value::String(time.to_string()))),
+            ("import", self.import.map_or(Value::Null, |import| Value::Int(import.0.cast_signed()))),
         ];
         let consent = Value::Map(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect());
         [(IMPORTED.to_owned(), Value::Bool(true))]
@@ -58,16 +66,12 @@ impl ImportedConsent {
             value,
             at,
             source: self.source.clone(),
-            authority: StatementBasis::Undated,
+            authority: self.import.map_or(StatementBasis::Undated, |import| StatementBasis::Imported(import.0)),
         })
     }
 
-    pub(super) fn from_event(event: &Event) -> Option<Self> {
-        if !event.historical
-            || event.kind != EventKind::Identify
-            || is_unsigned(event)
-            || is_from_visitor(&event.context)
-        {
+    pub(super) fn from_event(event: &Event, format: DataFormat) -> Option<Self> {
+        if !is_import(event) {
             return None;
         }
         let Value::Map(fields) = event.context.get(FIELD)? else { return None };
@@ -76,8 +80,21 @@ impl ImportedConsent {
             topics: ids(fields.get("topics")?)?,
             source: fields.get("source")?.as_str()?.to_owned(),
             time: fields.get("time").and_then(|time| time.as_str()?.parse().ok()),
+            import: match fields.get("import") {
+                Some(Value::Int(id)) if format >= DataFormat::SUBSCRIBERS => Some(ImportId(id.cast_unsigned())),
+                _ => None,
+            },
         })
     }
+}
+
+/// The name of the import whose consent the event removes.
+pub(super) fn undone_by(event: &Event) -> Option<&str> {
+    is_import(event).then(|| event.context.text(UNDONE_IMPORT))?
+}
+
+fn is_import(event: &Event) -> bool {
+    event.historical && event.kind == EventKind::Identify && !is_unsigned(event) && !is_from_visitor(&event.context)
 }
 
 fn ids<Id: std::str::FromStr>(list: &Value) -> Option<Vec<Id>> {

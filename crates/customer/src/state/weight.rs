@@ -6,6 +6,7 @@
 use baton_governance::EnrolmentData;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
+use baton_model::text_id::JourneyId;
 use baton_model::value::EncodedFields;
 
 use super::CustomerState;
@@ -14,6 +15,9 @@ use crate::Enrolment;
 /// The limit on a customer's state, excluding events and decision records. One decision may have to write all of it.
 /// Exceeding it is refused as `customer_too_large`.
 const SECTIONS_WEIGHT_MAX: usize = 1024 * 1024;
+
+/// The bytes above that limit which are reserved for the entry events of transactional journeys.
+const RESERVED_WEIGHT: usize = 256 * 1024;
 
 /// The weight of a send.
 const SEND_WEIGHT: usize = 400;
@@ -30,10 +34,21 @@ impl CustomerState {
         SECTIONS_WEIGHT_MAX.saturating_sub(self.weight())
     }
 
-    /// Whether an enrolment with this entry event fits, optionally replacing the enrolment `instead_of`.
-    pub fn has_room_for(&self, event: &StoredEvent, instead_of: Option<EnrolmentId>) -> bool {
+    /// Whether an enrolment with this entry event fits, optionally replacing the enrolment `instead_of`. The
+    /// journey in `reserved_for` may use the reserve, as long as it leaves as many bytes free as it holds.
+    pub fn has_room_for(
+        &self,
+        event: &StoredEvent,
+        instead_of: Option<EnrolmentId>,
+        reserved_for: Option<&JourneyId>,
+    ) -> bool {
         let replaced = instead_of.and_then(|id| self.enrolments.live.get(&id)).map_or(0, enrolment_weight);
-        ENROLMENT_WEIGHT + event_weight(event) <= self.remaining_bytes() + replaced
+        let needed = ENROLMENT_WEIGHT + event_weight(event);
+        let fits_reserve = |journey: &JourneyId| {
+            let own = self.enrolments.live.values().filter(|enrolment| enrolment.journey == *journey);
+            self.weight() + needed + own.map(enrolment_weight).sum::<usize>() <= SECTIONS_WEIGHT_MAX + RESERVED_WEIGHT
+        };
+        needed <= self.remaining_bytes() + replaced || reserved_for.is_some_and(fits_reserve)
     }
 
     /// The bytes of all sections but the history.

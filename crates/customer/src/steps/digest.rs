@@ -2,21 +2,21 @@
 //! it, and exit as `merged`.
 
 use baton_governance::Provenance;
-use baton_journey::step::digest::{DIGEST_FIELD, DigestOrder, DigestStep, DigestWindow};
+use baton_journey::journey::{Journey, OnDuplicateKey};
+use baton_journey::step::digest::{DIGEST_FIELD, DigestStep, DigestWindow};
+use baton_model::format::DataFormat;
 use baton_model::ids::EnrolmentId;
-use baton_model::value::{EncodedFields, Fields, Value};
+use baton_model::value::{EncodedFields, Value};
 use jiff::Timestamp;
 
 use super::{StepOutcome, StepVisit, context, evaluate_to_string, is_past};
 use crate::WaitState;
 use crate::calendar::local_time::next_local_time;
+use crate::digest::{Digest, ItemOrigin, KEY};
+use crate::phases::event_order::EventTime;
 use crate::phases::exits::EnrolmentExit;
 use crate::turn::Turn;
 use crate::turn::record::check;
-
-const KEY: &str = "key";
-const COUNT: &str = "count";
-const ITEMS: &str = "items";
 
 /// Adds to the open digest of the key, or opens one.
 pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &DigestStep) -> StepOutcome {
@@ -28,8 +28,10 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
         return StepOutcome::Error("`key` must evaluate to a string or a number".to_owned());
     };
     let item = item(turn, step_visit.id);
+    let origin =
+        turn.enrolment(step_visit.id).map(|own| ItemOrigin { key: own.key.clone(), time: EventTime::of(&own.event) });
     if let Some((collector, opened)) = find_open_digest(turn, step_visit, &key) {
-        add_item(turn, collector, item, digest);
+        add_item(turn, collector, origin.as_ref(), &item, digest);
         if let DigestWindow::Sliding { .. } = digest.window {
             let deadline = deadline(turn, step_visit, digest, opened, turn.due);
             super::wait(turn, collector, WaitState::Until { deadline }, Some(deadline));
@@ -42,9 +44,9 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     }
     let base = step_visit.position.base;
     let deadline = deadline(turn, step_visit, digest, base, base);
-    let digest_fields = Fields::from_iter([(KEY.to_owned(), Value::from(key.as_str()))]);
-    context::try_store(turn, step_visit.id, Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(digest_fields))]));
-    add_item(turn, step_visit.id, item, digest);
+    let origins = has_removable_items(turn, step_visit.journey).then(Vec::new);
+    context::try_store(turn, step_visit.id, Digest { key, origins, ..Digest::default() }.into_context());
+    add_item(turn, step_visit.id, origin.as_ref(), &item, digest);
     if is_past(deadline, base, turn.due) {
         return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));
     }
@@ -112,34 +114,20 @@ fn item(turn: &Turn<'_>, id: EnrolmentId) -> Value {
     Value::Map(fields)
 }
 
-/// Counts an item, and keeps it if there is room.
-fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &DigestStep) {
-    let Some(enrolment) = turn.enrolment(collector) else { return };
-    let Some(Value::Map(mut digest_fields)) = enrolment.context().get(DIGEST_FIELD) else { return };
-    let count = if let Some(Value::Int(count)) = digest_fields.get(COUNT) { *count } else { 0 };
-    digest_fields.insert(COUNT.to_owned(), Value::from(count + 1));
-    let mut items = match digest_fields.remove(ITEMS) {
-        Some(Value::List(items)) => items,
-        _ => Vec::new(),
-    };
-    let count_only = with_items(&digest_fields, items.clone());
-    let max = usize::try_from(digest.max_items).unwrap_or(usize::MAX);
-    match digest.order {
-        DigestOrder::Oldest if items.len() < max => items.push(item),
-        DigestOrder::Oldest => {}
-        DigestOrder::Newest => {
-            items.insert(0, item);
-            items.truncate(max);
+/// Counts an item, and keeps as much of it as there is room for.
+fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, origin: Option<&ItemOrigin>, item: &Value, step: &DigestStep) {
+    let Some(before) = turn.enrolment(collector).and_then(|it| Digest::from_context(it.context())) else { return };
+    for (origin, item) in [(origin, Some(item)), (origin, None), (None, None)] {
+        let mut digest = before.clone();
+        digest.add(origin, item, step);
+        if context::try_store(turn, collector, digest.into_context()) {
+            return;
         }
-    }
-    let fits = context::try_store(turn, collector, with_items(&digest_fields, items));
-    if !fits {
-        context::try_store(turn, collector, count_only);
     }
 }
 
-fn with_items(digest_fields: &Fields, items: Vec<Value>) -> Fields {
-    let mut digest_fields = digest_fields.clone();
-    digest_fields.insert(ITEMS.to_owned(), Value::List(items));
-    Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(digest_fields))])
+/// Whether an exit or a newer event can remove an item. Only then do the items' origins take up room.
+fn has_removable_items(turn: &Turn<'_>, journey: &Journey) -> bool {
+    turn.supports(DataFormat::EVENT_ORDER)
+        && (!journey.exits.is_empty() || journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore)
 }

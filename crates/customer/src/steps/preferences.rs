@@ -4,15 +4,19 @@
 //! reverses no later opt-out.
 
 use baton_governance::{EventTrust, Provenance};
-use baton_journey::step::add_or_remove::{LISTS_TRAIT, ListStep, PreferenceStep};
+use baton_journey::step::add_or_remove::{ListStep, PreferenceStep};
+use baton_model::customer_set::{CustomerSet, LISTS_TRAIT};
+use baton_model::format::DataFormat;
 use baton_model::permission::{Preference, StatementBasis};
 use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
 use baton_model::value::Value;
+use jiff::Timestamp;
 
 use super::update_profile::store_profile;
-use super::{StepOutcome, StepVisit};
+use super::{StepOutcome, StepVisit, evaluate_to_string};
 use crate::phases::transitions::Transition;
+use crate::profile::parts;
 use crate::turn::Turn;
 use crate::turn::record::check;
 use crate::{Enrolment, profile};
@@ -39,22 +43,35 @@ pub(super) fn subscription(
 
 /// Adds a list to the trait `lists`, or removes it. It is idempotent.
 pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &ListStep) -> StepOutcome {
-    let name = Value::from(change.list.as_str());
+    let name = match &change.key {
+        None => Some(change.list.clone()),
+        Some(key) => evaluate_to_string(turn, step_visit, key)
+            .map(|key| format!("{}:{key}", change.list))
+            .filter(|name| CustomerSet::is_valid_name(name)),
+    };
+    let Some(name) = name.map(Value::String) else {
+        return StepOutcome::Error("`key` must evaluate to a number, or to a short string on one line".to_owned());
+    };
     let mut lists = match turn.state.profile.traits.get(LISTS_TRAIT) {
         None => Vec::new(),
         Some(Value::List(lists)) => lists.clone(),
         Some(_) => return StepOutcome::Error(format!("trait `{LISTS_TRAIT}` is not a list")),
     };
-    let result = if lists.contains(&name) == change.add {
-        Ok(())
-    } else {
+    let stated_at = stated_time(turn, step_visit);
+    let part = name.as_str().unwrap_or_default().to_owned();
+    let mut profile = Profile::clone(&turn.state.profile);
+    let is_overtaken = stated_at.is_some_and(|at| parts::is_overtaken(&profile, LISTS_TRAIT, &part, at));
+    if lists.contains(&name) != change.add && !is_overtaken {
         lists.retain(|known| *known != name);
         lists.extend(change.add.then_some(name));
-        let mut profile = Profile::clone(&turn.state.profile);
+        let at = stated_at.map_or(turn.due, |at| profile.trait_time(LISTS_TRAIT).map_or(at, |known| known.max(at)));
         profile.traits.insert(LISTS_TRAIT.to_owned(), Value::List(lists));
-        profile.touch_traits([&LISTS_TRAIT.to_owned()], turn.due);
-        store_profile(turn, profile)
-    };
+        profile.touch_traits([&LISTS_TRAIT.to_owned()], at);
+    }
+    if let Some(at) = stated_at {
+        parts::touch(&mut profile, LISTS_TRAIT, [part.as_str()], at);
+    }
+    let result = if profile == *turn.state.profile { Ok(()) } else { store_profile(turn, profile) };
     match result {
         Ok(()) => {
             let edge = if change.add { "added" } else { "removed" };
@@ -62,6 +79,13 @@ pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &List
         }
         Err(why) => StepOutcome::Error(why),
     }
+}
+
+/// The timestamp of the entry event, if its sender stated one and the step follows it without a wait.
+fn stated_time(turn: &Turn<'_>, step_visit: StepVisit<'_>) -> Option<Timestamp> {
+    let Enrolment { event, entered_at, .. } = turn.enrolment(step_visit.id)?;
+    let is_stated = event.client_timestamp.is_some() && *entered_at == step_visit.position.entered_at;
+    (is_stated && turn.supports(DataFormat::EVENT_ORDER)).then_some(event.occurred_at)
 }
 
 /// Records a consent or subscription. Whether an opt-in can reverse an opt-out depends on how far the enrolment's entry

@@ -1,8 +1,8 @@
 //! The `wait_for` step: takes the first branch whose condition is met, or else times out.
 //!
-//! Events count only after the enrolment's arrival, while rules and the statuses of earlier messages may already be
-//! true. `grace` extends the wait for events that occurred before the timeout but arrive late. A *flip* is the next
-//! instant at which time alone can change a rule's value.
+//! Events count only after the enrolment's arrival, unless [`event_order`] finds one for its key. Rules and the
+//! statuses of earlier messages may already be true. `grace` extends the wait for events that occurred before the
+//! timeout but arrive late. A *flip* is the next instant at which time alone can change a rule's value.
 
 mod conditions;
 
@@ -18,6 +18,7 @@ use baton_model::value::Fields;
 use jiff::Timestamp;
 
 use super::{StepOutcome, StepVisit, context, is_past};
+use crate::phases::event_order;
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::phases::transitions::Transition;
 use crate::profile::consent;
@@ -33,6 +34,12 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitF
     for (index, branch) in wait.branches.iter().enumerate() {
         if conditions::is_met_on_arrival(turn, step_visit, index, branch, &mut evaluation) {
             return StepOutcome::Advance(take_branch(turn, step_visit, index, branch, None));
+        }
+        if let WaitCondition::Event(pattern) = &branch.condition
+            && branch.on_repeat != OnRepeat::Reset
+            && let Some(event) = event_order::arrived_before_wait(turn, step_visit.journey, step_visit.id, pattern)
+        {
+            return StepOutcome::Advance(take_branch(turn, step_visit, index, branch, Some(&event)));
         }
     }
     let base = step_visit.position.base;
@@ -183,7 +190,10 @@ fn replied_at(
     }
     let event = event.filter(|event| turn.provenance_of(event).trust == EventTrust::Customer)?;
     let is_reply = match event.name.as_str() {
-        MESSAGE_RECEIVED => !event.properties.contains("automatic") && event.properties.text("keyword") != Some("stop"),
+        MESSAGE_RECEIVED => {
+            !event.properties.contains("automatic")
+                && !matches!(event.properties.text("keyword"), Some("stop" | "stop_marketing"))
+        }
         SURVEY_ANSWERED => true,
         consent::CHANGED => event.properties.text("status") == Some("granted"),
         _ => false,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use baton_config::{Config, DeliveryConfig, ProviderKind, read_recipe};
 use baton_control::clock::WallClock;
+use baton_mail::reference::SHORT_DIGITS;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
@@ -16,6 +17,7 @@ use baton_ports::clock::Clock;
 use baton_ports::public_paths::{PROVIDERS, TEST_TOKEN, UNSUBSCRIBE};
 use baton_provider_recipe::Recipe;
 use baton_providers::http::HttpExchange;
+use baton_providers::imap::{ImapError, ImapMailbox};
 
 use super::Transport;
 use super::{ConfiguredProviders, ProviderSetupError, key_error};
@@ -44,6 +46,8 @@ pub struct ProviderTrialResult {
     pub exchange: HttpExchange,
     /// Describes any tracking by the provider that its recipe cannot turn off.
     pub own_tracking: Option<String>,
+    /// If the provider has a mailbox: its name and the number of its emails, or why it cannot be read.
+    pub mailbox: Option<Result<(String, u32), ImapError>>,
 }
 
 /// Creates placeholder send references, because the cluster's key is unavailable without a node. A cluster ignores
@@ -55,6 +59,10 @@ struct TestReferences {
 impl CallbackReferences for TestReferences {
     fn reference(&self, _: &CustomerId, send: SendId) -> Option<String> {
         Some(format!("provider-test_{send}"))
+    }
+
+    fn short_reference(&self, send: SendId) -> Option<String> {
+        Some(format!("{:0<SHORT_DIGITS$}", send.to_string()))
     }
 
     fn callback_url(&self, provider: &str, reference: &str) -> Option<String> {
@@ -120,16 +128,33 @@ impl ProviderTrial {
         };
         let clock = Arc::new(WallClock::default());
         let delivery = DeliveryAttempt { category, ..standalone_delivery(message, &*clock) };
+        let references: Arc<dyn CallbackReferences> = Arc::new(TestReferences { public_url });
         if let Some((Transport::Http(provider), ..)) =
             providers.transports.pop_if(|(it, ..)| matches!(it, Transport::Http(_)))
         {
-            let provider = provider.with_references(Some(Arc::new(TestReferences { public_url })));
-            return Ok(ProviderTrialResult { exchange: provider.exchange(&delivery).await, own_tracking });
+            let provider = provider.with_references(Some(references));
+            return Ok(ProviderTrialResult {
+                exchange: provider.exchange(&delivery).await,
+                own_tracking,
+                mailbox: None,
+            });
         }
-        let outcome =
-            providers.into_courier(clock, None)?.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
-        Ok(ProviderTrialResult { exchange: HttpExchange { request: None, response: None, outcome }, own_tracking })
+        let mailbox = match providers.relays.values().find_map(|relay| relay.mailbox.as_ref()) {
+            Some(mailbox) => Some(open(mailbox).await),
+            None => None,
+        };
+        let courier = providers.into_courier(clock, Some(&references))?;
+        let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
+        Ok(ProviderTrialResult {
+            exchange: HttpExchange { request: None, response: None, outcome },
+            own_tracking,
+            mailbox,
+        })
     }
+}
+
+async fn open(mailbox: &ImapMailbox) -> Result<(String, u32), ImapError> {
+    Ok((mailbox.name(), mailbox.connect().await?.examine().await?.emails))
 }
 
 /// Creates a delivery attempt for a message that belongs to no customer.
@@ -140,6 +165,7 @@ pub fn standalone_delivery(message: RenderedMessage, clock: &dyn Clock) -> Deliv
         epoch: Epoch(0),
         attempt: 1,
         customer_id: "nobody".parse().expect("the id is valid"),
+        journey: None,
         channel: "none".parse().expect("the id is valid"),
         category: Category::Transactional,
         device: None,

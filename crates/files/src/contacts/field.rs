@@ -11,12 +11,20 @@ use baton_model::suppression::SuppressionCause;
 pub enum ContactField {
     /// The email address.
     Email,
+    /// The phone number, in a list without email addresses.
+    Phone,
     /// The id under which services send the customer's events.
     CustomerId,
     /// A [`Status`], or a list of them. "Yes" means subscribed.
     Status,
     /// The same, but "yes" means unsubscribed.
     Unsubscribed,
+    /// Whether the contact accepts marketing by SMS.
+    SmsStatus,
+    /// The same, but "yes" means that they do not.
+    SmsUnsubscribed,
+    /// Whether the contact accepts marketing on channels of the type `whatsapp`.
+    WhatsappStatus,
     /// Free text, which counts only if it names an opt-out.
     Reason,
     /// When the contact agreed.
@@ -41,11 +49,15 @@ pub enum ContactField {
 
 impl ContactField {
     /// All but traits, each with its name and its label.
-    pub const NAMED: [(Self, &str, &str); 13] = [
+    pub const NAMED: [(Self, &str, &str); 17] = [
         (Self::Email, "email", "Email address"),
+        (Self::Phone, "phone", "Phone number, in a list for SMS"),
         (Self::CustomerId, "customer_id", "Customer id"),
         (Self::Status, "status", "Subscription status"),
         (Self::Unsubscribed, "unsubscribed", "Unsubscribed, if yes"),
+        (Self::SmsStatus, "sms_status", "Accepts SMS"),
+        (Self::SmsUnsubscribed, "sms_unsubscribed", "No SMS, if yes"),
+        (Self::WhatsappStatus, "whatsapp_status", "Accepts WhatsApp"),
         (Self::Reason, "reason", "Reason for an opt-out"),
         (Self::ConsentTime, "consent_time", "Date of consent"),
         (Self::StatusTime, "status_time", "Date of the status"),
@@ -62,6 +74,10 @@ impl ContactField {
         let words: Vec<_> =
             column.split(|sign: char| !sign.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
         if words.is_empty() { Self::Ignore } else { Self::Trait(words.join("_").to_lowercase()) }
+    }
+
+    pub(super) fn is_permission(&self) -> bool {
+        matches!(self, Self::Status | Self::Unsubscribed | Self::UnsubscribeTime | Self::BounceTime)
     }
 
     pub(super) fn is_time(&self) -> bool {

@@ -5,10 +5,12 @@ use std::io;
 
 use jiff::tz::TimeZone;
 
-use super::row::{list, text};
+use super::permission::{PermissionHint, PermissionValue};
+use super::row::{has_time, text};
 use super::vendor::{GENERIC, Vendor, fold};
 use super::{ContactField, ContactStatus, RowCells};
-use crate::cell::{CellType, boolean, email};
+use crate::cell::inference::{TypeInference, is_date};
+use crate::cell::{CellType, boolean};
 use crate::{ColumnMapping, DayOrder, FileImport, FileOptions, ImportOpenError, ImportRowError, InputFile};
 
 /// How many different values of a column the sample keeps, and how much of each.
@@ -39,6 +41,58 @@ pub struct ContactColumn {
     pub field: ContactField,
     /// Its first different values.
     pub examples: Vec<String>,
+    /// What the user should decide about it.
+    pub question: Option<ColumnQuestion>,
+    /// The type that its cells suggest for a trait, unless the user has chosen the field.
+    pub(super) inferred_type: Option<CellType>,
+    pub(super) inference: TypeInference,
+}
+
+/// What a file does not tell about a column. Without an answer, the column is a trait with text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ColumnQuestion {
+    /// Whether it says who may be contacted. The rows that it may mark as a no get no consent.
+    Permission(PermissionHint),
+    /// The same, in the export of a product whose own columns decide.
+    UnusedPermission,
+    /// Whether its dates begin with the day or the month. The value is `date` or `time`.
+    DayOrder(&'static str),
+    /// Whether its numbers have a decimal point or a decimal comma.
+    DecimalSign,
+    /// Whether it is to get this type, although customers have the trait as text.
+    HeldAsText(&'static str),
+}
+
+impl ColumnQuestion {
+    /// What is open, and what follows from that. It continues a sentence that begins with the column.
+    pub fn explanation(self) -> &'static str {
+        match self {
+            Self::Permission(_) => {
+                "looks like permission, so the rows that it may mark as a no get no consent until you map or ignore it"
+            }
+            Self::UnusedPermission => {
+                "looks like permission, but is only a trait, because the product’s own columns decide"
+            }
+            Self::DayOrder(_) => {
+                "has ambiguous dates, which stay text until you say whether the day or the month comes first"
+            }
+            Self::DecimalSign => {
+                "has ambiguous numbers, which stay text until you say whether they have decimal points or commas"
+            }
+            Self::HeldAsText(_) => "stays text, because customers already have this trait as text",
+        }
+    }
+}
+
+impl ContactColumn {
+    /// The name of the type that was inferred for its trait, unless that is text.
+    pub fn type_name(&self) -> Option<&'static str> {
+        match self.inferred_type? {
+            CellType::Number(_) => Some("number"),
+            CellType::Date(_) => Some("date"),
+            _ => Some("time"),
+        }
+    }
 }
 
 /// A file of contacts.
@@ -132,79 +186,20 @@ impl ContactFile {
         self.least_status.or(self.default_status).is_some() || self.position(&ContactField::Status).is_some()
     }
 
-    fn map_columns(&mut self, mappings: &[ColumnMapping]) -> Result<(), String> {
-        let mut chosen = BTreeMap::new();
-        for mapping in mappings {
-            let field = ContactField::try_from(mapping.field())?;
-            chosen.extend(self.find(&mapping.source).map(|index| (index, (field, mapping.cell_type))));
-        }
-        let has_addresses = |column: &ContactColumn| {
-            2 * column.examples.iter().filter_map(|value| email::parse(value)).count() > column.examples.len()
-        };
-        let email = chosen
-            .iter()
-            .find(|(_, (field, _))| *field == ContactField::Email)
-            .map(|(index, _)| *index)
-            .or_else(|| {
-                self.columns.iter().position(|column| self.vendor.field(&column.name) == Some(ContactField::Email))
-            })
-            .or_else(|| self.columns.iter().position(has_addresses));
-        let has_id = chosen.values().any(|(field, _)| *field == ContactField::CustomerId);
-        for index in 0..self.columns.len() {
-            let column = &self.columns[index];
-            let suggested = match self.suggest(column) {
-                _ if email == Some(index) => ContactField::Email,
-                ContactField::Email => ContactField::Ignore,
-                ContactField::CustomerId if has_id || self.position(&ContactField::CustomerId).is_some() => {
-                    ContactField::trait_for(&column.name)
-                }
-                field => field,
-            };
-            let (field, reading) = chosen.remove(&index).unwrap_or((suggested, None));
-            self.import.options.columns[index].cell_type = match field {
-                ContactField::Email => Some(CellType::Email),
-                ContactField::CustomerId => reading.or(Some(CellType::Id)),
-                _ if field.is_time() => Some(CellType::Time(match reading {
-                    Some(CellType::Time(order) | CellType::Date(order)) => order,
-                    _ => None,
-                })),
-                _ => reading,
-            };
-            self.columns[index].field = field;
-        }
-        Ok(())
+    /// The column of the address that every row needs.
+    pub fn address_column(&self) -> Option<usize> {
+        self.position(&ContactField::Email).or_else(|| self.position(&ContactField::Phone))
     }
 
-    fn suggest(&self, column: &ContactColumn) -> ContactField {
-        let values: Vec<_> = column.examples.iter().flat_map(|value| list(&value.as_str().into())).collect();
-        let statuses: Vec<_> = values.iter().filter_map(|value| self.meaning(value)).collect();
-        let has_statuses = 2 * statuses.len() > values.len();
-        let has_dates = statuses.is_empty()
-            && !values.is_empty()
-            && values.iter().all(|value| value.contains(|sign: char| sign.is_ascii_digit()));
-        let is_other_channel =
-            ["sms", "whatsapp", "push", "phone"].iter().any(|channel| fold(&column.name).contains(channel));
-        let is_opt_out_flag = !is_other_channel
-            && GENERIC.names_opt_out(&column.name)
-            && has_statuses
-            && values.iter().all(|value| boolean::parse(value).is_some());
-        // Where the file's name is the status, a column such as `Newsletter` is a custom field.
-        let is_custom =
-            |field: &ContactField| *field == ContactField::Status && self.vendor.status_of_file(&self.name).is_some();
-        match self.vendor.field(&column.name).filter(|field| !is_custom(field)) {
-            None if is_opt_out_flag => ContactField::Unsubscribed,
-            // Headers such as `Opt-in` and `Unsubscribed` are used both for yes/no values and for dates.
-            Some(ContactField::ConsentTime) if has_statuses => ContactField::Status,
-            Some(ContactField::Unsubscribed) if has_dates => ContactField::UnsubscribeTime,
-            Some(field) => field,
-            None if has_statuses && !is_other_channel && statuses.iter().any(|status| status.cause().is_some()) => {
-                if statuses.contains(&ContactStatus::Subscribed) {
-                    ContactField::Status
-                } else {
-                    ContactField::Reason
-                }
-            }
-            None => ContactField::trait_for(&column.name),
+    pub(super) fn permission_value(&self, cell: &str) -> PermissionValue {
+        match (boolean::parse(cell), self.meaning(cell)) {
+            (Some(answer), _) => PermissionValue::Answer(answer),
+            (None, Some(status)) => PermissionValue::Status(status),
+            _ if !has_time(&cell.into()) => PermissionValue::Empty,
+            _ if is_date(cell) => PermissionValue::Date,
+            _ if cell.contains('@') => PermissionValue::Address,
+            _ if cell.trim_end_matches('%').parse::<f64>().is_ok() => PermissionValue::Number,
+            _ => PermissionValue::Other,
         }
     }
 }
@@ -215,10 +210,14 @@ fn sample(import: &FileImport) -> io::Result<Vec<ContactColumn>> {
         name: mapping.source.clone(),
         field: ContactField::Ignore,
         examples: Vec::new(),
+        question: None,
+        inferred_type: None,
+        inference: TypeInference::default(),
     };
     let mut columns: Vec<_> = import.options.columns.iter().map(column).collect();
     for row in import.all_cells()?.flatten() {
-        for (ContactColumn { examples, .. }, cell) in columns.iter_mut().zip(&row.values) {
+        for (ContactColumn { examples, inference, .. }, cell) in columns.iter_mut().zip(&row.values) {
+            inference.add(cell);
             if examples.len() == EXAMPLES_MAX {
                 continue;
             }

@@ -10,8 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::row::ContactRow;
 use super::{
-    ContactColumn, ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus, RowCells,
-    RowOutcome, SourceRow,
+    ColumnQuestion, ContactColumn, ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus,
+    RowCells, RowOutcome, SourceRow,
 };
 use crate::{ImportOpenError, ImportRowError, InputFile};
 
@@ -61,7 +61,7 @@ pub struct ContactImport {
 #[derive(Default)]
 struct Batch {
     contacts: Vec<pb::Contact>,
-    rows: Vec<(SourceRow, ContactStatus)>,
+    rows: Vec<(SourceRow, RowOutcome)>,
     bytes: usize,
 }
 
@@ -115,8 +115,10 @@ impl ContactImport {
     pub fn columns(&self) -> Vec<&ContactColumn> {
         let mut columns: Vec<&ContactColumn> = Vec::new();
         for column in self.files.iter().flat_map(|file| &file.columns) {
-            if columns.iter().all(|known| known.name != column.name) {
-                columns.push(column);
+            match columns.iter_mut().find(|known| known.name == column.name) {
+                Some(known) if known.question.is_none() && column.question.is_some() => *known = column,
+                Some(_) => {}
+                None => columns.push(column),
             }
         }
         columns
@@ -132,6 +134,50 @@ impl ContactImport {
         self.files.iter().any(|file| file.position(field).is_some())
     }
 
+    /// Whether any file has a column of email addresses or phone numbers.
+    pub fn has_addresses(&self) -> bool {
+        self.files.iter().any(|file| file.address_column().is_some())
+    }
+
+    /// Keeps as text the traits that the cluster already holds as text, because its rules may compare them as such. A
+    /// date is stored as text too, so `search` finds one customer's value.
+    pub async fn keep_text_traits<E>(
+        &mut self,
+        names: impl AsyncFnOnce() -> Result<pb::ListEventNamesResponse, E>,
+        search: impl AsyncFn(pb::SearchCustomersRequest) -> Result<pb::SearchCustomersResponse, E>,
+    ) -> Result<(), E> {
+        let typed: Vec<_> =
+            self.files.iter_mut().flat_map(|file| &mut file.columns).filter(|it| it.inferred_type.is_some()).collect();
+        if typed.is_empty() {
+            return Ok(());
+        }
+        let names = names().await?.names;
+        for column in typed {
+            let ContactField::Trait(name) = &column.field else { continue };
+            let Some(known) = names.iter().find(|known| known.event.is_empty() && known.field == *name) else {
+                continue;
+            };
+            let has = |wanted: &str| known.types.iter().any(|known| known == wanted);
+            let mut is_text = has("string") && !has("number");
+            let mut request =
+                pb::SearchCustomersRequest { trait_name: name.clone(), page_size: 1, ..Default::default() };
+            while is_text && column.type_name() != Some("number") {
+                let page = search(request.clone()).await?;
+                let value = page.customers.first().and_then(|customer| customer.traits.get(name));
+                if value.is_some() || page.next_page_token.is_empty() {
+                    is_text = value.is_some_and(|value| !is_stored_date(value));
+                    break;
+                }
+                request.page_token = page.next_page_token;
+            }
+            if is_text {
+                column.question = column.type_name().map(ColumnQuestion::HeldAsText);
+                column.inferred_type = None;
+            }
+        }
+        Ok(())
+    }
+
     /// What the user should know before they import.
     pub fn notes(&self) -> Vec<&'static str> {
         let mut notes: Vec<_> = self.files.iter().filter_map(|file| Some(file.vendor()?.1)).collect();
@@ -139,17 +185,18 @@ impl ContactImport {
         if !self.has(&ContactField::CustomerId) {
             notes.push(
                 "Without a column of customer ids, a new customer’s id is their address. If your shop sends events, \
-                 add its ids.",
+                 add its ids, or have subscribers merged into their accounts.",
             );
         }
-        if self
-            .columns()
-            .iter()
-            .any(|column| column.field == ContactField::trait_for("phone") && !column.examples.is_empty())
+        if self.has(&ContactField::Phone)
+            || self
+                .columns()
+                .iter()
+                .any(|column| column.field == ContactField::trait_for("phone") && !column.examples.is_empty())
         {
             notes.push(
                 "Consent to a purpose covers all channels. Use another purpose for SMS, unless these contacts \
-                 agreed to that too.",
+                 agreed to both.",
             );
         }
         notes
@@ -226,8 +273,8 @@ impl ContactImport {
                     }
                     Err(error) => RowCells::from(error),
                 };
-                let Ok(email) = file.email(&row) else { continue };
-                addresses.push(xxh3_64(email.as_bytes()));
+                let Ok(address) = file.address(&row) else { continue };
+                addresses.push(xxh3_64(address.as_bytes()));
                 for (column, value) in file.status_values(&row).into_iter().filter(|_| row.problem.is_none()) {
                     let meaning = file.meaning(&value);
                     let is_listed = meaning.is_none_or(|status| {
@@ -249,9 +296,15 @@ impl ContactImport {
     }
 }
 
+/// Whether a value is written as an import stores a date or a time.
+fn is_stored_date(value: &str) -> bool {
+    value.parse::<jiff::Timestamp>().is_ok()
+        || value.parse::<jiff::civil::Date>().is_ok_and(|date| date.to_string() == value)
+}
+
 impl Batch {
     fn push(&mut self, row: SourceRow, contact: ContactRow) {
-        self.rows.push((row, contact.status()));
+        self.rows.push((row, contact.outcome()));
         let contact = contact.into_pb();
         self.bytes += contact.traits_json.len();
         self.contacts.push(contact);
@@ -266,13 +319,11 @@ impl Combiner {
         row: SourceRow,
         mut settle: impl FnMut(&SourceRow, RowOutcome, &str),
     ) -> Option<(SourceRow, ContactRow)> {
-        let address = xxh3_64(file.email(&row.cells).unwrap_or_default().as_bytes());
+        let address = xxh3_64(file.address(&row.cells).unwrap_or_default().as_bytes());
         let mut combined = self.waiting.remove(&address);
         match (file.contact(&row.cells).and_then(|contact| self.check_id(contact, address)), &mut combined) {
             (Ok(contact), None) => combined = Some((row, contact)),
-            (Ok(contact), Some((_, first)))
-                if first.is_other_customer(&contact) && contact.status().cause().is_none() =>
-            {
+            (Ok(contact), Some((_, first))) if first.is_other_customer(&contact) && !contact.has_refusal() => {
                 settle(
                     &row,
                     RowOutcome::Skipped,
@@ -298,7 +349,7 @@ impl Combiner {
     fn check_id(&mut self, mut contact: ContactRow, address: u64) -> Result<ContactRow, String> {
         let id = &contact.customer_id;
         if !id.is_empty() && *self.addresses.entry(xxh3_64(id.as_bytes())).or_insert(address) != address {
-            if contact.status().cause().is_none() {
+            if !contact.has_refusal() {
                 return Err(format!("an earlier row has the id `{id}` with another address"));
             }
             contact.customer_id.clear();

@@ -30,6 +30,8 @@ pub enum RowOutcome {
     Bounced,
     /// Only its traits were imported.
     NotSubscribed,
+    /// A column about which the user has not decided may mark it as a no.
+    Undecided,
     /// The file says that the contact is subscribed, but Baton has an opt-out.
     OptOutKept,
     /// The contact gets marketing.
@@ -38,12 +40,13 @@ pub enum RowOutcome {
 
 impl RowOutcome {
     /// Each outcome with its name in JSON and its label.
-    pub const ALL: [(Self, &str, &str); 7] = [
+    pub const ALL: [(Self, &str, &str); 8] = [
         (Self::Skipped, "skipped", "Skipped because of a problem"),
         (Self::Combined, "combined", "Repeated address, combined"),
         (Self::Unsubscribed, "unsubscribed", "Unsubscribed in the file"),
         (Self::Bounced, "bounced", "Bounced in the file"),
         (Self::NotSubscribed, "not_subscribed", "Details only, without consent"),
+        (Self::Undecided, "undecided", "No consent until a column is mapped or ignored"),
         (Self::OptOutKept, "opt_out_kept", "Already unsubscribed or bounced in Baton"),
         (Self::Subscribed, "subscribed", "Subscribed"),
     ];
@@ -63,6 +66,8 @@ pub struct ContactImportReport {
     pub suppressed: u64,
     /// Opt-outs of the file that were lifted in Baton, and stay lifted.
     pub lifts_kept: u64,
+    /// Tags that known customers lose.
+    pub tags_removed: u64,
     /// What the subscribers consent to.
     pub purposes: Vec<String>,
     /// What they are subscribed to.
@@ -81,26 +86,23 @@ impl ContactImportReport {
 
     pub(super) fn add(
         &mut self,
-        sent: &[(SourceRow, ContactStatus)],
+        sent: &[(SourceRow, RowOutcome)],
         response: pb::ImportContactsResponse,
         observe: &mut impl FnMut(&SourceRow, RowOutcome, &str),
     ) {
-        for ((row, status), result) in sent.iter().zip(&response.results) {
+        for ((row, stated), result) in sent.iter().zip(&response.results) {
             match result.change() {
                 pb::ContactChange::Created => self.created += 1,
                 pb::ContactChange::Updated => self.updated += 1,
                 pb::ContactChange::Unchanged => self.unchanged += 1,
                 _ => {}
             }
-            let outcome = match status {
+            self.tags_removed += u64::from(result.tags_removed);
+            let outcome = match stated {
                 _ if !result.problem.is_empty() => RowOutcome::Skipped,
-                ContactStatus::Subscribed if result.opted_out => RowOutcome::OptOutKept,
-                ContactStatus::Subscribed => RowOutcome::Subscribed,
-                ContactStatus::NotSubscribed if !result.opted_out => RowOutcome::NotSubscribed,
-                ContactStatus::NotSubscribed | ContactStatus::Unsubscribed | ContactStatus::Complained => {
-                    RowOutcome::Unsubscribed
-                }
-                ContactStatus::Bounced => RowOutcome::Bounced,
+                RowOutcome::Subscribed if result.opted_out => RowOutcome::OptOutKept,
+                RowOutcome::NotSubscribed if result.opted_out => RowOutcome::Unsubscribed,
+                stated => *stated,
             };
             self.count(outcome);
             observe(row, outcome, &result.problem);

@@ -8,17 +8,26 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
+use super::suggestion::is_phone;
 use super::vendor::contains;
-use super::{ContactField, ContactFile, ContactStatus, RowCells};
-use crate::cell::{CellType, boolean, email, is_non_text_null_marker, is_null_marker, unwrap_cell};
+use super::{ColumnQuestion, ContactField, ContactFile, ContactStatus, PermissionHint, RowCells, RowOutcome};
+use crate::cell::{
+    CellType, ColumnContext, ColumnEvidence, boolean, email, is_non_text_null_marker, is_null_marker, unwrap_cell,
+};
 use crate::ids;
 
 const TAGS: &str = "tags";
 
 #[derive(Debug, Default)]
 pub(super) struct ContactRow {
-    pub(super) email: String,
+    /// Empty in a list of phone numbers.
+    email: String,
     pub(super) customer_id: String,
+    /// The id with its apostrophe, as release 0.3.0 read it.
+    former_customer_id: String,
+    /// A column about which the user has not decided may say no.
+    is_doubtful: bool,
+    declined_channels: BTreeSet<&'static str>,
     /// A status column says no.
     has_declined: bool,
     statuses: BTreeSet<ContactStatus>,
@@ -33,6 +42,22 @@ impl ContactRow {
         self.statuses.last().copied().unwrap_or(ContactStatus::NotSubscribed)
     }
 
+    /// The outcome as far as the file determines it.
+    pub(super) fn outcome(&self) -> RowOutcome {
+        match self.status() {
+            ContactStatus::Subscribed if self.is_doubtful => RowOutcome::Undecided,
+            ContactStatus::Subscribed => RowOutcome::Subscribed,
+            ContactStatus::NotSubscribed => RowOutcome::NotSubscribed,
+            ContactStatus::Unsubscribed | ContactStatus::Complained => RowOutcome::Unsubscribed,
+            ContactStatus::Bounced => RowOutcome::Bounced,
+        }
+    }
+
+    /// Whether the row says no, or may say so.
+    pub(super) fn has_refusal(&self) -> bool {
+        self.status().cause().is_some() || self.has_declined || self.is_doubtful
+    }
+
     pub(super) fn is_other_customer(&self, other: &Self) -> bool {
         !self.customer_id.is_empty() && !other.customer_id.is_empty() && self.customer_id != other.customer_id
     }
@@ -44,6 +69,7 @@ impl ContactRow {
         }
         if self.customer_id.is_empty() {
             self.customer_id = other.customer_id;
+            self.former_customer_id = other.former_customer_id;
         }
         if other.update_time < self.update_time {
             std::mem::swap(&mut self.traits, &mut other.traits);
@@ -52,6 +78,8 @@ impl ContactRow {
             self.set_trait(name, value);
         }
         self.statuses.extend(other.statuses);
+        self.is_doubtful |= other.is_doubtful;
+        self.declined_channels.extend(other.declined_channels);
         self.has_declined |= other.has_declined;
         self.consent_time = self.consent_time.max(other.consent_time);
         self.opt_out_time = self.opt_out_time.max(other.opt_out_time);
@@ -60,7 +88,9 @@ impl ContactRow {
 
     pub(super) fn into_pb(self) -> pb::Contact {
         pb::Contact {
-            subscribed: self.status() == ContactStatus::Subscribed,
+            subscribed: self.outcome() == RowOutcome::Subscribed,
+            former_customer_id: if self.customer_id.is_empty() { String::new() } else { self.former_customer_id },
+            declined_channels: self.declined_channels.into_iter().map(str::to_owned).collect(),
             opt_outs: self.statuses.iter().filter_map(|status| Some(status.cause()?.name().to_owned())).collect(),
             email: self.email,
             customer_id: self.customer_id,
@@ -68,8 +98,8 @@ impl ContactRow {
             consent_time: self.consent_time.map(instant::to_pb),
             opt_out_time: self.opt_out_time.map(instant::to_pb),
             update_time: self.update_time.map(instant::to_pb),
-            update_only: false,
             declined: self.has_declined,
+            ..Default::default()
         }
     }
 
@@ -105,7 +135,7 @@ impl ContactFile {
             .filter(|(_, (column, _))| matches!(column.field, ContactField::Status | ContactField::Unsubscribed));
         let values = columns.flat_map(|(index, (_, cell))| list(cell).into_iter().map(move |value| (index, value)));
         values
-            .filter(|(_, value)| !is_non_text_null_marker(value) && !contains(&self.vendor.ignored_values, value))
+            .filter(|(_, value)| !is_non_text_null_marker(value) && !contains(&self.vendor.sms_values, value))
             .collect()
     }
 
@@ -168,7 +198,7 @@ impl ContactFile {
     pub fn identifier(&self, row: &RowCells, column: usize) -> Result<Option<String>, String> {
         let Some(mut mapping) = self.import.options.columns.get(column).cloned() else { return Ok(None) };
         mapping.cell_type = mapping.cell_type.filter(|reading| *reading == CellType::Verbatim).or(Some(CellType::Id));
-        let cell = &row.values[column];
+        let cell = &*unguarded(&row.values[column], mapping.cell_type);
         if let Some(integer) = ids::integer(cell) {
             if self.import.options.file.integer_ids {
                 return Ok(Some(text(&integer).into_owned()));
@@ -185,7 +215,28 @@ impl ContactFile {
         Ok(value)
     }
 
-    pub(super) fn email(&self, row: &RowCells) -> Result<String, String> {
+    /// The row's email address, or the digits of its phone number.
+    pub(super) fn address(&self, row: &RowCells) -> Result<String, String> {
+        let Some(column) = self.phone_column() else { return self.email(row) };
+        let cell = row.text(column);
+        if !is_phone(&cell) {
+            return Err(format!("`{cell}` is not a valid phone number"));
+        }
+        Ok(cell.chars().filter(char::is_ascii_digit).collect())
+    }
+
+    /// Whether a status column says no.
+    pub fn has_declined(&self, row: &RowCells) -> bool {
+        self.cells_of(row, &ContactField::Status).map(text).any(|status| {
+            boolean::parse(&status) == Some(false) && self.meaning(&status) == Some(ContactStatus::NotSubscribed)
+        })
+    }
+
+    fn phone_column(&self) -> Option<usize> {
+        self.address_column().filter(|column| self.columns[*column].field == ContactField::Phone)
+    }
+
+    fn email(&self, row: &RowCells) -> Result<String, String> {
         let cell = self.position(&ContactField::Email).map(|column| row.text(column)).unwrap_or_default();
         if let Some(problem) = &row.problem {
             return email::parse(&cell)
@@ -200,22 +251,27 @@ impl ContactFile {
 
     /// An opt-out is kept without its unreadable cells, because skipping it could leave the contact subscribed.
     pub(super) fn contact(&self, row: &RowCells) -> Result<ContactRow, String> {
-        let mut contact = ContactRow { email: self.email(row)?, statuses: self.statuses(row), ..ContactRow::default() };
+        let mut contact =
+            ContactRow { email: self.address(row)?, statuses: self.statuses(row), ..ContactRow::default() };
+        if let Some(column) = self.phone_column() {
+            contact.email.clear();
+            self.read_phone(&mut contact, row, column)?;
+        }
         let is_opt_out = contact.status().cause().is_some();
         if let Some(problem) = &row.problem {
             return if is_opt_out { Ok(contact) } else { Err(problem.clone()) };
         }
         for status in self.cells_of(row, &ContactField::Status).map(text) {
             contact.statuses.extend(status.is_empty().then_some(ContactStatus::NotSubscribed));
-            contact.has_declined |=
-                boolean::parse(&status) == Some(false) && self.meaning(&status) == Some(ContactStatus::NotSubscribed);
         }
+        contact.has_declined = self.has_declined(row);
+        self.read_other_permissions(&mut contact, row);
         if is_opt_out {
             contact.opt_out_time = self.opt_out_time(row);
         }
         for column in 0..self.columns.len() {
             let read = self.read_into(&mut contact, row, column);
-            if !is_opt_out {
+            if !is_opt_out && !contact.has_declined {
                 read?;
             }
         }
@@ -228,7 +284,17 @@ impl ContactFile {
             return Ok(());
         }
         match &self.columns[column].field {
-            ContactField::CustomerId => contact.customer_id = self.identifier(row, column)?.unwrap_or_default(),
+            ContactField::CustomerId => {
+                contact.customer_id = self.identifier(row, column)?.unwrap_or_default();
+                let written = row.values[column].as_str().map(unwrap_cell).filter(|id| id.starts_with('\''));
+                written.unwrap_or_default().clone_into(&mut contact.former_customer_id);
+            }
+            // Segments may read these columns too.
+            ContactField::SmsStatus | ContactField::SmsUnsubscribed | ContactField::WhatsappStatus => {
+                if let ContactField::Trait(name) = ContactField::trait_for(&self.columns[column].name) {
+                    contact.traits.extend(self.value(row, column)?.map(|value| (name, value)));
+                }
+            }
             ContactField::ConsentTime | ContactField::StatusTime => {
                 contact.consent_time = contact.consent_time.max(self.time(row, column)?);
             }
@@ -241,13 +307,19 @@ impl ContactFile {
                     contact.traits.entry(name).or_insert(value);
                 }
             }
-            ContactField::Trait(name) if name == "phone" => {
-                contact.traits.extend(self.identifier(row, column)?.map(|phone| (name.clone(), phone.into())));
-            }
+            ContactField::Phone => self.read_phone(contact, row, column)?,
+            ContactField::Trait(name) if name == "phone" => self.read_phone(contact, row, column)?,
             ContactField::Trait(name) => {
                 contact.traits.extend(self.value(row, column)?.map(|value| (name.clone(), value)));
             }
             _ => {}
+        }
+        Ok(())
+    }
+
+    fn read_phone(&self, contact: &mut ContactRow, row: &RowCells, column: usize) -> Result<(), String> {
+        if self.phone_column().is_none_or(|address| address == column) {
+            contact.traits.extend(self.identifier(row, column)?.map(|phone| ("phone".to_owned(), phone.into())));
         }
         Ok(())
     }
@@ -258,8 +330,65 @@ impl ContactFile {
 
     fn value(&self, row: &RowCells, column: usize) -> Result<Option<Value>, String> {
         let proofs = || self.import.column_evidence(column).or_order(self.day_order);
-        self.import.read(&self.import.options.columns[column], &row.values[column], &proofs)
+        let mapping = &self.import.options.columns[column];
+        let cell = &*unguarded(&row.values[column], mapping.cell_type);
+        // A cell that does not fit a type which the user has not asked for stays text.
+        if let Some(cell_type) = self.columns[column].inferred_type {
+            let zone = self.import.options.file.timezone.as_ref();
+            let context = ColumnContext {
+                name: &mapping.source,
+                zone,
+                assumes_decimal_point: false,
+                evidence: &ColumnEvidence::default,
+            };
+            if let Ok(value) = cell_type.read(cell, &context) {
+                return Ok(value);
+            }
+        }
+        self.import.read(mapping, cell, &proofs)
     }
+
+    /// Reads the columns about other channels, and those about which the user has not decided.
+    fn read_other_permissions(&self, contact: &mut ContactRow, row: &RowCells) {
+        for (column, cell) in self.columns.iter().zip(&row.values) {
+            let may_be_no = |hint: PermissionHint| hint.may_be_no(self.permission_value(&text(cell)));
+            let has_not_agreed = || !text(cell).is_empty() && may_be_no(PermissionHint::Agreement);
+            contact.declined_channels.extend(match column.field {
+                ContactField::SmsStatus if has_not_agreed() => Some("sms"),
+                ContactField::WhatsappStatus if has_not_agreed() => Some("whatsapp"),
+                ContactField::SmsUnsubscribed if may_be_no(PermissionHint::Refusal) => Some("sms"),
+                ContactField::Unsubscribed
+                    if list(cell).iter().any(|value| contains(&self.vendor.sms_values, value)) =>
+                {
+                    Some("sms")
+                }
+                _ => None,
+            });
+            contact.is_doubtful |= match column.question {
+                Some(ColumnQuestion::Permission(hint @ PermissionHint::Words)) => {
+                    list(cell).iter().any(|item| hint.may_be_no(self.permission_value(item)))
+                }
+                Some(ColumnQuestion::Permission(hint)) => may_be_no(hint),
+                _ => false,
+            };
+        }
+    }
+}
+
+/// Removes the apostrophe that keeps a spreadsheet from reading digits as a number, unless the column is `:text`.
+fn unguarded(cell: &Value, cell_type: Option<CellType>) -> Cow<'_, Value> {
+    match cell.as_str().and_then(guarded_digits).filter(|_| cell_type != Some(CellType::Verbatim)) {
+        Some(digits) => Cow::Owned(digits.into()),
+        None => Cow::Borrowed(cell),
+    }
+}
+
+fn guarded_digits(text: &str) -> Option<&str> {
+    let is_digits = |rest: &&str| {
+        rest.contains(|sign: char| sign.is_ascii_digit())
+            && !rest.contains(|sign: char| sign.is_lowercase() || sign == '\'')
+    };
+    text.trim().strip_prefix('\'').filter(is_digits)
 }
 
 pub(super) fn text(cell: &Value) -> Cow<'_, str> {
@@ -284,7 +413,7 @@ pub(super) fn list(cell: &Value) -> Vec<String> {
 }
 
 /// Some databases write a date of zeros for none.
-fn has_time(cell: &Value) -> bool {
+pub(super) fn has_time(cell: &Value) -> bool {
     let cell = text(cell);
     !is_non_text_null_marker(&cell)
         && boolean::parse(&cell) != Some(false)

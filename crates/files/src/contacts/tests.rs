@@ -6,7 +6,7 @@ use std::io::{Cursor, Write as _};
 use baton_wire::pb::v1 as pb;
 use futures::executor::block_on;
 
-use super::{ContactImport, ContactSettings, ContactStatus, ImportLimits, SkippedRows};
+use super::{ColumnQuestion, ContactImport, ContactSettings, ContactStatus, ImportLimits, SkippedRows};
 use crate::{ImportOpenError, InputFile};
 
 fn open(name: &str, bytes: &[u8], status: Option<ContactStatus>) -> Result<ContactImport, ImportOpenError> {
@@ -115,4 +115,37 @@ fn an_archive_is_read_within_its_limit() {
     };
     assert_eq!(run(&archive("a@x.org,1,1\n").unwrap()).0, ["a@x.org|bounce||{}"]);
     assert_eq!(archive(&" ".repeat(1 << 20)).err().unwrap().to_string(), "export.zip: it expands to more than 1 MiB");
+}
+
+#[test]
+fn no_export_subscribes_somebody_whom_it_marks_as_a_no() {
+    let mut wrong = Vec::new();
+    for export in include_str!("exports.txt").split("\n== ").skip(1) {
+        let (name, text) = export.split_once('\n').unwrap();
+        // This is the option that Baton advises for a file which does not say who is subscribed.
+        let import = open("list.csv", text.as_bytes(), Some(ContactStatus::Subscribed)).unwrap();
+        let is_refused = !import.unknown_values().is_empty();
+        let is_asked = is_refused || import.columns().iter().any(|column| column.question.is_some());
+        let sent = if is_refused { Vec::new() } else { run(&import).0 };
+        let subscribed = |start| sent.iter().filter(|line| line.starts_with(start) && line.contains("|yes|")).count();
+        let agreed = text.split([',', ';', '\n']).filter(|cell| cell.starts_with("yes") && cell.contains('@')).count();
+        if subscribed("no") > 0 || !(if name.ends_with(" asks") { is_asked } else { subscribed("yes") == agreed }) {
+            wrong.push((name, sent));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn numbers_and_dates_get_their_types_but_codes_do_not() {
+    check(
+        "email;total;zip;order id;pin;born;seen\na@x.org;1.200,5;'02134;7;012;24.03.1990;2024-01-02 09:30\n",
+        &[concat!(
+            r#"a@x.org|yes||{"born":"1990-03-24","order_id":"7","pin":"012","seen":"2024-01-02T09:30:00Z","#,
+            r#""total":1200.5,"zip":"02134"}"#
+        )],
+    );
+    let ambiguous = open("a.csv", b"email,born\na@x.org,03/04/1990\n", None).unwrap();
+    assert_eq!(ambiguous.columns()[1].question, Some(ColumnQuestion::DayOrder("date")));
+    assert_eq!(run(&ambiguous).0, [r#"a@x.org|||{"born":"03/04/1990"}"#]);
 }

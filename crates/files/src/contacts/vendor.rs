@@ -1,4 +1,5 @@
 //! The mappings of other products' exports. Names and values are compared by their letters and digits, in lower case.
+//! A name that ends with `*` stands for all that begin with it.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -8,12 +9,19 @@ use super::{ContactField, ContactStatus};
 /// Applies to every file, after the mapping of its vendor.
 pub(super) static GENERIC: LazyLock<Vendor> = LazyLock::new(|| Vendor::parse(include_str!("mappings/generic.toml")));
 
-static VENDORS: LazyLock<[Vendor; 4]> = LazyLock::new(|| {
+static VENDORS: LazyLock<[Vendor; 11]> = LazyLock::new(|| {
     [
         include_str!("mappings/mailchimp.toml"),
         include_str!("mappings/klaviyo.toml"),
         include_str!("mappings/brevo.toml"),
         include_str!("mappings/listmonk.toml"),
+        include_str!("mappings/shopify.toml"),
+        include_str!("mappings/ghost.toml"),
+        include_str!("mappings/substack.toml"),
+        include_str!("mappings/mailerlite.toml"),
+        include_str!("mappings/beehiiv.toml"),
+        include_str!("mappings/hubspot.toml"),
+        include_str!("mappings/kit.toml"),
     ]
     .map(Vendor::parse)
 });
@@ -32,8 +40,8 @@ pub(super) struct Vendor {
     status_by_file_name: Vec<(String, ContactStatus)>,
     /// The status of rows without one, by the first of these columns that the file has.
     status_by_column: Vec<(String, ContactStatus)>,
-    /// Values of status columns that say nothing about email.
-    pub(super) ignored_values: Vec<String>,
+    /// Values of status columns that are about SMS, and say nothing about email.
+    pub(super) sms_values: Vec<String>,
     /// A column of yes and no is an opt-out if its name ends with one of these.
     opt_out_endings: Vec<String>,
     pub(super) columns: BTreeMap<ContactField, Vec<String>>,
@@ -42,17 +50,17 @@ pub(super) struct Vendor {
 
 impl Vendor {
     pub(super) fn recognise(columns: &[String]) -> &'static Self {
-        let is_match =
-            |vendor: &&Self| vendor.recognised_by.iter().any(|names| names.iter().all(|name| contains(columns, name)));
+        let is_match = |vendor: &&Self| {
+            vendor
+                .recognised_by
+                .iter()
+                .any(|names| names.iter().all(|name| columns.iter().any(|column| is_named(column, name))))
+        };
         VENDORS.iter().find(is_match).unwrap_or(&GENERIC)
     }
 
     pub(super) fn field(&self, column: &str) -> Option<ContactField> {
-        self.columns
-            .iter()
-            .chain(&GENERIC.columns)
-            .find(|(_, names)| contains(names, column))
-            .map(|(field, _)| field.clone())
+        self.columns.iter().find(|(_, names)| contains(names, column)).map(|(field, _)| field.clone())
     }
 
     /// The status of each folded value.
@@ -87,5 +95,12 @@ pub(super) fn fold(text: &str) -> String {
 }
 
 pub(super) fn contains(names: &[String], wanted: &str) -> bool {
-    names.iter().any(|name| fold(name) == fold(wanted))
+    names.iter().any(|name| is_named(wanted, name))
+}
+
+fn is_named(column: &str, name: &str) -> bool {
+    match name.strip_suffix('*') {
+        Some(start) => column.to_lowercase().starts_with(&start.to_lowercase()),
+        None => fold(column) == fold(name),
+    }
 }

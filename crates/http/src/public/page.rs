@@ -73,11 +73,7 @@ impl RecipientPage {
 
     /// The name and the description of a topic.
     pub(super) fn topic<'t>(&self, topic: &'t TopicChoice) -> (&'t str, &'t str) {
-        let language = self.language.nearest(|language| topic.languages.contains_key(language));
-        match language.map(|language| &topic.languages[&language]) {
-            Some(translated) => (&translated.name, translated.description.as_deref().unwrap_or_default()),
-            None => (&topic.name, &topic.description),
-        }
+        topic.texts(Some(&self.language))
     }
 
     /// A page that asks for something.

@@ -6,11 +6,13 @@ use std::sync::Mutex;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::access::ApiKey;
 use baton_model::brand::Brand;
+use baton_model::confirmation::Confirmation;
 use baton_model::text_id::TopicId;
 use baton_ports::callbacks::{CallbackReceiver, CallbackRequest, CallbackResponse};
 use baton_ports::events::EventOutcome;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
 use baton_ports::intake::{AnalyticsIntake, InvalidCall, PostedEvent};
+use baton_ports::preferences::SignUpSubmission;
 use baton_ports::preferences::{LinkRecipient, PendingOptIn, PreferenceChange, TopicChoice, TopicPreferences};
 use baton_ports::surveys::SubmissionOutcome;
 use baton_ports::tracker::{TrackedTarget, TrackingService};
@@ -57,11 +59,15 @@ impl FakeHandlers {
 }
 
 impl PreferenceService for FakeHandlers {
-    fn sign_up_form(&self, _: &str) -> Option<TopicChoice> {
+    fn for_app(&self, _: String, _: Option<PreferenceChange>) -> BoxFuture<'_, Result<TopicPreferences, InboxError>> {
+        Box::pin(async { Err(InboxError::Unavailable) })
+    }
+
+    fn sign_up_form(&self, _: &str) -> Option<(TopicChoice, Confirmation)> {
         None
     }
 
-    fn sign_up(&self, _: TopicId, _: String) -> BoxFuture<'_, Result<(), PreferencesError>> {
+    fn sign_up(&self, _: SignUpSubmission) -> BoxFuture<'_, Result<(), PreferencesError>> {
         Box::pin(async { Err(PreferencesError::InvalidLink) })
     }
 

@@ -4,8 +4,10 @@
 use baton_customer::restrict_unsigned;
 use baton_model::access::{ApiKey, SigningSecret};
 use baton_model::event::{CLASSIFIERS, EventWarning};
+use baton_model::identity::BROWSER_KEY;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::CustomerId;
+use baton_model::value::Value;
 use baton_ports::events::IngestEvent;
 use baton_ports::intake::{ClaimedIdentity, InvalidCall, PostedEvent};
 use jiff::Timestamp;
@@ -28,6 +30,7 @@ pub(super) fn apply_key_trust(
     if let ClaimedIdentity::Signed(signature) = &identity
         && key.signing_secrets(now).any(|secret| is_valid_signature(secret, &event.customer, signature))
     {
+        event.event.context = event.event.context.with(BROWSER_KEY, Value::Bool(true));
         return Ok((event, None));
     }
     let left_out = restrict_unsigned(&mut event.event, taxonomy)

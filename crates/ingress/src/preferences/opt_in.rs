@@ -3,7 +3,7 @@
 
 use baton_api::internal_client::{CustomerContactState, SentMessage};
 use baton_journey::definitions::Definitions;
-use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, proven_trait};
+use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, SIGN_UP_ID_PREFIX, proven_trait};
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
@@ -13,14 +13,12 @@ use baton_ports::surveys::SubmissionOutcome;
 use jiff::SignedDuration;
 
 use super::choices::{choice, recipient};
+use super::sign_up::{CONFIRMED, ENTERED_NAME};
 use super::{CALL_TIMEOUT, CustomerPreferences, TopicStatements, event, unavailable};
 use crate::retries::{ingest_with_retries, retry};
 
 /// How long a link works after its message was sent.
 const LIFETIME: SignedDuration = SignedDuration::from_hours(7 * 24);
-
-/// The trait of a pending sign-up whose link has been used.
-const CONFIRMED: &str = "sign_up_confirmed";
 
 /// The customer, message and requested consent behind a valid confirmation link.
 pub(super) struct PendingConfirmation {
@@ -83,15 +81,24 @@ impl CustomerPreferences {
             return self.grant(pending, statement).await;
         }
         // The address may belong to another customer by the next click, so the sign-up itself remembers its use.
-        if pending.traits.contains_key(CONFIRMED) {
-            return Ok(SubmissionOutcome::AlreadyRecorded);
-        }
+        let message = pending.message.id;
+        let link = Value::String(message.to_string());
+        let mut used = match pending.traits.get(CONFIRMED) {
+            None => Vec::new(),
+            Some(Value::List(used)) if !used.contains(&link) => used.clone(),
+            Some(_) => return Ok(SubmissionOutcome::AlreadyRecorded),
+        };
         let sign_up = pending.customer.clone();
-        let customer = self.subscriber(&pending.address.text, pending.message.id).await?;
-        let subscriptions =
-            retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?.subscriptions;
+        let customer = self.subscriber(&pending.address.text, message).await?;
+        let CustomerContactState { subscriptions, traits, .. } =
+            retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?;
+        if let Some(name) = pending.traits.get(ENTERED_NAME).filter(|_| !traits.contains_key("first_name")) {
+            self.set_trait(customer.clone(), &format!("{SIGN_UP_ID_PREFIX}{message} name"), "first_name", name.clone())
+                .await?;
+        }
         let outcome = self.grant(PendingConfirmation { customer, subscriptions, ..pending }, statement).await?;
-        self.set_trait(sign_up, CONFIRMED, CONFIRMED, Value::Bool(true)).await?;
+        used.push(link);
+        self.set_trait(sign_up, &format!("{CONFIRMED} {message}"), CONFIRMED, Value::List(used)).await?;
         Ok(outcome)
     }
 
@@ -133,7 +140,7 @@ impl CustomerPreferences {
         let events: Vec<_> = events.map(|event| IngestEvent { customer: customer.clone(), event }).collect();
         match ingest_with_retries(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
-            Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
+            Some(EventOutcome::Duplicate(_)) => Ok(SubmissionOutcome::AlreadyRecorded),
             Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),
             _ => Err(unavailable("a confirmation has not been accepted yet")),
         }

@@ -2,88 +2,110 @@
 //! journey for a *pending sign-up*, whose id is a keyed hash of the topic, the day and the mailbox. Only the
 //! confirmation finds the customer.
 
+use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
-use baton_api::customers::addresses::AddressHolders;
-use baton_api::internal_client::InternalCallError;
 use baton_journey::journey::{JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_journey::step::StepKind;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::confirmation::SIGN_UP_PREFIX;
+use baton_model::confirmation::{Confirmation, SIGN_UP_ID_PREFIX, SIGN_UP_PREFIX, normalise_mailbox};
+use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::{Event, EventKind};
+use baton_model::identity::SUBSCRIBER_PREFIX;
 use baton_model::ids::SendId;
-use baton_model::profile::Subscription;
+use baton_model::printable::one_line;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, JourneyId, TopicId};
 use baton_model::value::{Fields, Value};
 use baton_ports::events::{EventOutcome, IngestEvent};
-use baton_ports::preferences::PreferencesError;
+use baton_ports::preferences::{PreferencesError, SignUpSubmission};
 
 use super::{CALL_TIMEOUT, CustomerPreferences, event, unavailable};
 use crate::retries::{ingest_with_retries, retry};
 
-/// Bounds the emails and the storage that a stranger can cause on one node. Further visitors are asked to come back.
-const PER_MINUTE_MAX: u32 = 60;
+/// These bound the emails and the storage that strangers can cause on one node. Further visitors are asked to come
+/// back.
+const PER_MINUTE_MAX: usize = 1_200;
+const PER_VISITOR_AND_MINUTE_MAX: usize = 60;
 
-/// The current minute, and the number of its sign-ups.
+const NAME_CHARS_MAX: usize = 100;
+
+/// The trait of a pending sign-up that has the entered name. It is not `first_name`, so that a stranger's text does not
+/// appear in the confirmation email.
+pub(super) const ENTERED_NAME: &str = "sign_up_name";
+
+/// The trait of a pending sign-up that lists the messages whose links have been used. `true` stands for all of them.
+pub(super) const CONFIRMED: &str = "sign_up_confirmed";
+
+/// The current minute, and the visitor of each of its sign-ups.
 #[derive(Debug, Default)]
-pub struct SignUpRate(Mutex<(i64, u32)>);
+pub struct SignUpRate(Mutex<(i64, Vec<Option<IpAddr>>)>);
 
 impl SignUpRate {
-    fn try_acquire(&self, minute: i64) -> bool {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = if state.0 == minute { state.1 } else { 0 };
-        *state = (minute, PER_MINUTE_MAX.min(count + 1));
-        count < PER_MINUTE_MAX
+    fn try_acquire(&self, minute: i64, visitor: Option<IpAddr>) -> Result<(), String> {
+        let (current, visitors) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::replace(current, minute) != minute {
+            visitors.clear();
+        }
+        if visitors.len() >= PER_MINUTE_MAX {
+            return Err(format!("more than {PER_MINUTE_MAX} sign-ups in a minute"));
+        }
+        if visitors.iter().filter(|known| **known == visitor).count() >= PER_VISITOR_AND_MINUTE_MAX {
+            return Err(format!(
+                "more than {PER_VISITOR_AND_MINUTE_MAX} sign-ups in a minute from one IP address: check that your proxy \
+                 sets X-Forwarded-For"
+            ));
+        }
+        visitors.push(visitor);
+        Ok(())
     }
 
-    fn release(&self) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        state.1 = state.1.saturating_sub(1);
+    fn release(&self, visitor: Option<IpAddr>) {
+        let (_, visitors) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(index) = visitors.iter().position(|known| *known == visitor) {
+            visitors.swap_remove(index);
+        }
     }
 }
 
 impl CustomerPreferences {
-    pub(super) fn journey_of_form(&self, topic: &TopicId) -> Option<JourneyId> {
-        let has_form = |kind: &StepKind| {
-            let StepKind::Message(message) = kind else { return false };
-            message.confirm.as_ref().is_some_and(|confirm| confirm.form && confirm.topic.as_ref() == Some(topic))
+    /// The journey and the settings of a topic's form.
+    pub(super) fn form_of(&self, topic: &TopicId) -> Option<(JourneyId, Confirmation)> {
+        let form = |kind: &StepKind| {
+            let StepKind::Message(message) = kind else { return None };
+            message.confirm.clone().filter(|confirm| confirm.form && confirm.topic.as_ref() == Some(topic))
         };
         let library = self.definitions.newest();
-        library
-            .current()
-            .journeys
-            .values()
-            .find(|journey| journey.steps.iter().any(|step| has_form(&step.kind)))
-            .map(|journey| journey.id.clone())
+        let mut journeys = library.current().journeys.values();
+        journeys.find_map(|journey| Some((journey.id.clone(), journey.steps.iter().find_map(|step| form(&step.kind))?)))
     }
 
-    pub(super) async fn request_confirmation(&self, topic: &TopicId, email: &str) -> Result<(), PreferencesError> {
-        let journey = self.journey_of_form(topic).ok_or(PreferencesError::InvalidLink)?;
-        let address = self
-            .list
-            .destination(ChannelKind::Email, email, &Fields::new())
-            .ok_or(PreferencesError::InvalidLink)?
-            .address;
+    pub(super) async fn request_confirmation(&self, submission: SignUpSubmission) -> Result<(), PreferencesError> {
+        let SignUpSubmission { topic, email, first_name, visitor } = submission;
+        let (journey, form) = self.form_of(&topic).ok_or(PreferencesError::InvalidLink)?;
+        let destination = self.list.destination(ChannelKind::Email, &email, &Fields::new());
+        let email = destination.ok_or(PreferencesError::InvalidLink)?.address.text;
         let now = self.clock.now();
-        // Further submissions of the same day are duplicates, on every node.
-        let id = format!("{topic} {}", now.strftime("%F"));
-        let hash = self
-            .list
-            .hasher()
-            .map_err(unavailable)?
-            .address(ChannelKind::Email, &format!("{id} {}", normalise_mailbox(&address.text)));
+        let hasher = self.list.hasher().map_err(unavailable)?;
+        let mut id = format!("{topic} {}", now.strftime("%F"));
+        let hash = hasher.address(ChannelKind::Email, &format!("{id} {}", normalise_mailbox(&email)));
         let customer = format!("{SIGN_UP_PREFIX}{:032x}", hash.0).parse().map_err(unavailable)?;
+        self.sign_ups.try_acquire(now.as_second() / 60, visitor).map_err(unavailable)?;
 
-        if !self.sign_ups.try_acquire(now.as_second() / 60) {
-            return Err(unavailable(format!("more than {PER_MINUTE_MAX} sign-ups in a minute")));
+        // Further submissions of the same day are duplicates on every node, until the recipient has confirmed.
+        let pending = retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?;
+        if let Some(Value::List(used)) = pending.traits.get(CONFIRMED) {
+            id = format!("{id} {}", used.len());
         }
-
-        let event = event(&id, JOURNEY_STARTED, &[(JOURNEY_PROPERTY, journey.as_str()), ("email", &address.text)]);
+        let mut event = event(&id, JOURNEY_STARTED, &[(JOURNEY_PROPERTY, journey.as_str()), ("email", &email)]);
+        event.traits.insert(LISTS_TRAIT.to_owned(), Value::List(vec![Value::String(hasher.sign_up_list(&email))]));
+        if form.ask_name && !first_name.is_empty() {
+            event.traits.insert(ENTERED_NAME.to_owned(), Value::String(one_line(&first_name, NAME_CHARS_MAX)));
+        }
         match ingest_with_retries(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(()),
-            Some(EventOutcome::Duplicate) => {
-                self.sign_ups.release();
+            Some(EventOutcome::Duplicate(_)) => {
+                self.sign_ups.release(visitor);
                 Ok(())
             }
             _ => Err(unavailable("a sign-up has not been accepted")),
@@ -93,32 +115,23 @@ impl CustomerPreferences {
     /// The customer who has a confirmed address. A new one gets the address as their id, like an imported contact,
     /// unless that id is taken or erased.
     pub(super) async fn subscriber(&self, email: &str, message: SendId) -> Result<CustomerId, PreferencesError> {
-        let address = Vec::from_iter(LookupAddress::new(AddressKind::Email, email));
-        let holders =
-            retry(async || self.calls.find(address.clone()).await.map_err(|reason| InternalCallError { reason }))
-                .await
-                .map_err(unavailable)?;
-        // Of several, one who has subscriptions is preferred, so that the address does not get each message twice.
-        let mut ranked = Vec::new();
-        for holder in holders.iter().flat_map(AddressHolders::identified) {
-            let known = retry(|| self.calls.customer(holder, CALL_TIMEOUT)).await.map_err(unavailable)?;
-            ranked.push((known.subscriptions.values().all(|stated| stated.value != Subscription::Subscribed), holder));
-        }
-        if let Some((_, holder)) = ranked.into_iter().min() {
-            return Ok(holder.clone());
+        let address = LookupAddress::new(AddressKind::Email, email).ok_or(PreferencesError::InvalidLink)?;
+        if let Some(owner) = retry(|| self.calls.owner(&address)).await.map_err(unavailable)? {
+            return Ok(owner.id);
         }
         for customer in
-            [email.to_owned(), format!("subscriber-{message}")].iter().filter_map(|id| CustomerId::new(id).ok())
+            [email.to_owned(), format!("{SUBSCRIBER_PREFIX}{message}")].iter().filter_map(|id| CustomerId::new(id).ok())
         {
-            if retry(|| self.calls.customer(&customer, CALL_TIMEOUT))
-                .await
-                .map_err(unavailable)?
-                .traits
-                .contains_key("email")
-            {
-                continue;
-            }
-            if self.set_trait(customer.clone(), &format!("sign-up {message}"), "email", email.into()).await? {
+            let known = retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?;
+            let is_theirs = match LookupAddress::from_traits(AddressKind::Email, &known.traits) {
+                // Another press of the button may have created the customer just now.
+                Some(known) => known == address,
+                None => {
+                    self.set_trait(customer.clone(), &format!("{SIGN_UP_ID_PREFIX}{message}"), "email", email.into())
+                        .await?
+                }
+            };
+            if is_theirs {
                 return Ok(customer);
             }
         }
@@ -136,20 +149,9 @@ impl CustomerPreferences {
         let traits = [(name.to_owned(), value)].into_iter().collect();
         let event = Event { kind: EventKind::Identify, traits, ..event(event_id, "identify", &[]) };
         match ingest_with_retries(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
-            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate) => Ok(true),
+            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate(_)) => Ok(true),
             Some(EventOutcome::Rejected { .. }) => Ok(false),
             _ => Err(unavailable("a confirmation has not been accepted yet")),
         }
-    }
-}
-
-/// Normalises the spellings that usually reach one inbox: `ada+news@` becomes `ada@`. Gmail also ignores dots.
-fn normalise_mailbox(email: &str) -> String {
-    let (local, domain) = email.rsplit_once('@').unwrap_or((email, ""));
-    let local = local.split('+').next().unwrap_or_default();
-    if matches!(domain, "gmail.com" | "googlemail.com") {
-        format!("{}@gmail.com", local.replace('.', ""))
-    } else {
-        format!("{local}@{domain}")
     }
 }

@@ -6,7 +6,7 @@ use baton_model::budget::Budget;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
-use baton_rules::{DateOrInstant, RuleDocument};
+use baton_rules::{DateOrInstant, OneOrMany, RuleDocument};
 use jiff::civil::DateTime;
 
 use crate::document::WORD_BYTES_MAX;
@@ -22,6 +22,8 @@ use crate::journey::{OnDuplicateKey, ReentryPolicy, RunningPolicy};
 pub(crate) const STEPS_MAX: usize = 200;
 /// The maximum number of exit rules. Each is evaluated on every input.
 pub(crate) const EXITS_MAX: usize = 32;
+/// The most events that one entry names.
+pub(crate) const ENTRY_EVENTS_MAX: usize = 32;
 /// The maximum number of policies that a journey lists. Each is evaluated for every message.
 pub(crate) const POLICIES_MAX: usize = 32;
 /// The most segments that a journey compares, because each repeats its statistics.
@@ -134,9 +136,10 @@ pub struct JourneyDocument {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Entry")]
 pub struct EntryDocument {
-    /// Enrols a customer when an event with this name arrives. Its properties become the enrolment's `context`.
+    /// Enrols a customer when an event with this name, or one of these names, arrives. Its properties become the
+    /// enrolment's `context`.
     #[serde(default)]
-    pub event: Option<EventName>,
+    pub event: Option<OneOrMany<EventName>>,
     /// If `true`, enrols a customer when a `Journey Started` event or a `start_journey` step names this journey.
     #[serde(default)]
     pub api: Option<bool>,
@@ -158,12 +161,18 @@ pub struct EntryDocument {
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
     /// A CEL expression for the correlation key, such as `event.properties.cart_id`. A customer can have one active
-    /// enrolment for each key, or only one if there is no key.
+    /// enrolment for each key, or only one if there is no key. A transactional journey without waits, `key` and
+    /// `reentry` runs once for each event.
     #[serde(default)]
     pub key: Option<String>,
 }
 
 impl EntryDocument {
+    /// The names of the events that trigger it.
+    pub(crate) fn events(&self) -> &[EventName] {
+        self.event.as_ref().map_or(&[], |events| &events.0)
+    }
+
     /// Whether it is a broadcast that begins when it is published.
     pub fn is_immediate(&self) -> bool {
         self.schedule.as_ref().is_some_and(|schedule| schedule.at.as_deref() == Some(crate::broadcast::NOW))

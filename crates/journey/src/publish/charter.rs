@@ -7,7 +7,7 @@ use crate::document::template::TemplateDocument;
 use crate::document::{Document, DocumentBody};
 use crate::error::DocumentErrors;
 use crate::publish::reporter;
-use crate::template::TemplateContent;
+use crate::template::{ProviderTemplateDocument, TemplateContent};
 use crate::text::path::DocumentPath;
 
 /// Reports templates that contain a banned term. A policy covers either all templates, or those of the journeys that
@@ -55,9 +55,9 @@ fn template_strings(template: &TemplateDocument) -> Vec<(DocumentPath, String)> 
             ("mjml", mjml),
         ];
         let fields = fields.map(|(field, text)| Some((path.field(field), text?)));
-        let parameters = hosted.into_iter().flat_map(|hosted| hosted.parameters).enumerate();
-        let parameters = parameters.map(move |(position, text)| (path.join("held.parameters").item(position), text));
-        fields.into_iter().flatten().chain(parameters)
+        let values = hosted.iter().flat_map(ProviderTemplateDocument::values);
+        let values: Vec<_> = values.map(|(field, text)| (path.join(&field), text.to_owned())).collect();
+        fields.into_iter().flatten().chain(values)
     });
     let mut content: Vec<_> = fields.collect();
     let previews = template

@@ -65,7 +65,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         topic: body.topic.clone(),
         purpose: body.purpose.clone(),
         priority: body.priority.unwrap_or(PRIORITY_DEFAULT).try_into().ok()?,
-        reentry: reentry(body, &entry),
+        reentry: reentry(body, &entry, cx),
         entry,
         audience: audience.ok()?,
         holdout,
@@ -166,9 +166,9 @@ pub(super) fn check_sensitive_keys(documents: &[Document], errors: &mut Document
         })
     };
     for (marking, marks) in journeys().filter(|(_, body)| !body.sensitive.is_empty()) {
-        for (document, body) in
-            journeys().filter(|(other, body)| other.id != marking.id && body.entry.event == marks.entry.event)
-        {
+        let shares_event =
+            |body: &JourneyDocument| body.entry.events().iter().any(|event| marks.entry.events().contains(event));
+        for (document, body) in journeys().filter(|(other, body)| other.id != marking.id && shares_event(body)) {
             if let Some(name) = marks.sensitive.iter().find(|name| is_in_key(body, name)) {
                 let message = format!(
                     "journey `{}` marks `{name}` as sensitive, so all keys would be equal: use another property",
@@ -247,13 +247,14 @@ pub(crate) fn timezone(name: Option<&str>, path: &DocumentPath, cx: &mut Compile
     zone
 }
 
-fn reentry(body: &JourneyDocument, entry: &JourneyEntry) -> ReentryRules {
+fn reentry(body: &JourneyDocument, entry: &JourneyEntry, cx: &CompileContext<'_>) -> ReentryRules {
     let reentry = &body.reentry;
     ReentryRules {
         policy: if entry.broadcast().is_some() { ReentryPolicy::Never } else { reentry.policy },
         min_interval: reentry.min_interval,
         max_concurrent: reentry.max_concurrent,
         on_duplicate_key: reentry.on_duplicate_key,
+        is_default: cx.reporter.tree.get("reentry").is_none(),
     }
 }
 

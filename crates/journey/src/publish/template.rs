@@ -20,7 +20,8 @@ use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::email::{ENTRIES_MAX, EmailOptions};
 use crate::template::markdown::literal;
 use crate::template::{
-    PARAMETERS_MAX, ProviderTemplateDocument, Template, TemplateContent, TemplateTranslation, TemplateVariable,
+    BUTTONS_MAX, PARAMETERS_MAX, ProviderTemplateDocument, Template, TemplateContent, TemplateTranslation,
+    TemplateVariable,
 };
 use crate::text::path::DocumentPath;
 
@@ -212,7 +213,15 @@ fn check_provider_template(
     path: &DocumentPath,
     reporter: &mut DocumentReporter<'_>,
 ) {
-    let ProviderTemplateDocument { name, language, parameters } = template;
+    let ProviderTemplateDocument { name, language, parameters, links, .. } = template;
+    reporter.require_format(DataFormat::TEMPLATE_COMPONENTS, path, &["image", "links"]);
+    for (index, link) in links.iter().enumerate() {
+        if !(1..=BUTTONS_MAX).contains(&link.button) || links[..index].iter().any(|it| it.button == link.button) {
+            let message = format!("expected a position from 1 to {BUTTONS_MAX} that no other link has");
+            reporter.add(&path.field("links").item(index).field("button"), message);
+            break;
+        }
+    }
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte)) {
         let message = format!(
             "invalid provider template name `{name}`: expected the name that the provider uses, such as \

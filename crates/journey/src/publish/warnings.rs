@@ -8,7 +8,7 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_model::money::Money;
 use baton_model::taxonomy::ChannelKind;
 
-use super::{unknown_names, unmeasurable};
+use super::{lost_messages, unknown_names, unmeasurable};
 use crate::definitions::Definitions;
 use crate::document::step::StepDocument;
 use crate::document::{Document, DocumentBody};
@@ -42,6 +42,8 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
             DocumentBody::Journey(body) => {
                 ignored_fields(&document.tree, &mut reporter);
                 if let Some(journey) = next.journeys.get(&body.id) {
+                    lost_messages::ignored_events(journey, &mut reporter);
+                    lost_messages::other_recipients(journey, next, &mut reporter);
                     merging_variants(&journey.steps, &body.steps, &mut reporter);
                     experiments_without_verdict(journey, &mut reporter);
                     learning_without_value(journey, next, &mut reporter);
@@ -69,7 +71,10 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                     bypassed_revenue(journey, next, &DocumentPath::root(), &mut reporter);
                 }
             }
-            DocumentBody::Policy(_) => empty_scopes(&document.tree, &mut reporter),
+            DocumentBody::Policy(_) => {
+                empty_scopes(&document.tree, &mut reporter);
+                lost_messages::quiet_inbox(&document.tree, next, &mut reporter);
+            }
             _ => (),
         }
     }

@@ -1,5 +1,7 @@
 //! The compiled `consent`, `subscription` and `list` steps.
 
+use baton_rules::Expression;
+
 /// Changes a consent or a subscription on the customer's behalf.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreferenceStep<T> {
@@ -11,14 +13,13 @@ pub struct PreferenceStep<T> {
     pub source: String,
 }
 
-/// The trait that names the lists a customer is on.
-pub const LISTS_TRAIT: &str = "lists";
-
 /// Adds the customer to a list, or removes them.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct ListStep {
     /// The name of the list.
     pub list: String,
+    /// Computes the part of the name that follows a colon.
+    pub key: Option<Expression>,
     /// `true` to add the customer, and `false` to remove them.
     pub add: bool,
 }

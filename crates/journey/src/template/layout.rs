@@ -21,6 +21,7 @@ pub(crate) struct EmailLayout<'b> {
     mjml: String,
     text: String,
     origins: Vec<BlockOrigin>,
+    has_shared_column: bool,
 }
 
 impl<'b> EmailLayout<'b> {
@@ -45,56 +46,37 @@ impl<'b> EmailLayout<'b> {
             mjml,
             text: String::new(),
             origins: vec![BlockOrigin { field, text_start: 0, mjml_start: 0 }],
+            has_shared_column: false,
         }
     }
 
-    /// Appends a block, which must be valid.
+    /// Appends a block, which must be valid. Consecutive blocks with one component share a column, because each section
+    /// adds about 1.5 KB of HTML.
     pub(crate) fn add(&mut self, index: usize, field: String, block: &EmailBlock) {
+        let components = self.components(block);
+        let class = format!("css-class=\"block-{index}\"");
+        let shares_column = components.len() == 1 && block.products.is_none() && block.mjml.is_none();
+        self.set_shared_column(shares_column);
         self.begin(field);
         let condition = block.condition.as_ref().map(|condition| format!("{{% if {condition} %}}")).unwrap_or_default();
         self.push(&condition, &condition);
-        self.push(&format!("<mj-section background-color=\"#ffffff\" css-class=\"block-{index}\">"), "");
-        let link = block.link.as_deref().unwrap_or_default().trim();
-        let href = if link.is_empty() { String::new() } else { format!(" href=\"{}\"", escape_plain_text(link)) };
-        if let Some(heading) = &block.heading {
-            self.column(
-                &format!(
-                    "<mj-text mj-class=\"heading\"><h1 style=\"margin:0;font-size:26px\">{}</h1></mj-text>",
-                    escape_plain_text(heading)
-                ),
-                heading,
-            );
+        if shares_column {
+            // The attribute goes between the component's name and its first attribute.
+            let (mjml, text) = &components[0];
+            self.push(&mjml.replacen(' ', &format!(" {class} "), 1), &paragraph(text));
+        } else {
+            self.push(&format!("<mj-section background-color=\"#ffffff\" {class}>"), "");
+            for (mjml, text) in &components {
+                self.push(&format!("<mj-column>{mjml}</mj-column>"), &paragraph(text));
+            }
+            if let Some(products) = &block.products {
+                self.products(index, products);
+            }
+            if let Some(mjml) = &block.mjml {
+                self.push(&format!("<mj-column>{mjml}</mj-column>"), "");
+            }
+            self.push("</mj-section>\n", "");
         }
-        if let Some(image) = &block.image {
-            let description = block.description.as_deref().unwrap_or_default();
-            self.column(
-                &format!(
-                    "<mj-image src=\"{}\" alt=\"{}\"{href} />",
-                    escape_plain_text(image),
-                    escape_plain_text(description)
-                ),
-                &format!("{description} {link}"),
-            );
-        }
-        if let Some(Ok(text)) = block.text.as_ref().map(|text| markdown::convert(text, &self.palette.accent)) {
-            self.column(&format!("<mj-text padding-bottom=\"0\">{}</mj-text>", text.html), &text.plain);
-        }
-        if let Some(label) = &block.button {
-            self.column(
-                &format!("<mj-button{href}>{}</mj-button>", escape_plain_text(label)),
-                &format!("{label}: {link}"),
-            );
-        }
-        if let Some(products) = &block.products {
-            self.products(index, products);
-        }
-        if block.divider {
-            self.column("<mj-divider border-width=\"1px\" border-color=\"#dddddd\" />", "---");
-        }
-        if let Some(mjml) = &block.mjml {
-            self.column(mjml, "");
-        }
-        self.push("</mj-section>\n", "");
         if block.condition.is_some() {
             self.push("{% endif %}", "{% endif %}");
         }
@@ -102,6 +84,7 @@ impl<'b> EmailLayout<'b> {
 
     /// Ends with the footer, and sets the bodies of `texts`.
     pub(crate) fn finish(mut self, content: &mut TemplateContent) {
+        self.set_shared_column(false);
         self.begin("blocks".to_owned());
         self.push("<mj-section background-color=\"#ffffff\" padding=\"8px\"></mj-section>\n", "");
         self.push(
@@ -125,8 +108,46 @@ impl<'b> EmailLayout<'b> {
         content.origins = self.origins;
     }
 
+    /// Returns the MJML and the plain text of the block's built-in components.
+    fn components(&self, block: &EmailBlock) -> Vec<(String, String)> {
+        let link = block.link.as_deref().unwrap_or_default().trim();
+        let href = if link.is_empty() { String::new() } else { format!(" href=\"{}\"", escape_plain_text(link)) };
+        let mut components = Vec::new();
+        if let Some(heading) = &block.heading {
+            let html = format!("<h1 style=\"margin:0;font-size:26px\">{}</h1>", escape_plain_text(heading));
+            components.push((format!("<mj-text mj-class=\"heading\">{html}</mj-text>"), heading.clone()));
+        }
+        if let Some(image) = &block.image {
+            let description = block.description.as_deref().unwrap_or_default();
+            let [source, alternative] = [image.as_str(), description].map(escape_plain_text);
+            let mjml = format!("<mj-image src=\"{source}\" alt=\"{alternative}\"{href} />");
+            components.push((mjml, format!("{description} {link}")));
+        }
+        if let Some(Ok(text)) = block.text.as_ref().map(|text| markdown::convert(text, &self.palette.accent)) {
+            components.push((format!("<mj-text padding-bottom=\"0\">{}</mj-text>", text.html), text.plain));
+        }
+        if let Some(label) = &block.button {
+            let mjml = format!("<mj-button align=\"center\"{href}>{}</mj-button>", escape_plain_text(label));
+            components.push((mjml, format!("{label}: {link}")));
+        }
+        if block.divider {
+            let mjml = "<mj-divider border-width=\"1px\" border-color=\"#dddddd\" />";
+            components.push((mjml.to_owned(), "---".to_owned()));
+        }
+        components
+    }
+
+    /// Opens or closes the column that blocks share.
+    fn set_shared_column(&mut self, is_open: bool) {
+        match (std::mem::replace(&mut self.has_shared_column, is_open), is_open) {
+            (false, true) => self.push("<mj-section background-color=\"#ffffff\"><mj-column>", ""),
+            (true, false) => self.push("</mj-column></mj-section>\n", ""),
+            _ => {}
+        }
+    }
+
     fn products(&mut self, index: usize, products: &ProductsBlock) {
-        let money = products.currency.as_ref().map(|code| format!(" | money: '{code}'")).unwrap_or_default();
+        let money = products.currency.as_ref().map(|code| format!(" | local_money: '{code}'")).unwrap_or_default();
         let fill = |pattern: &str| pattern.replace("ITEMS", &products_variable(index)).replace(" MONEY", &money);
         self.push(&fill(include_str!("products.mjml")), &fill(include_str!("products.txt")));
     }
@@ -147,17 +168,15 @@ impl<'b> EmailLayout<'b> {
         self.origins.push(BlockOrigin { field, text_start: self.text.len(), mjml_start: self.mjml.len() });
     }
 
-    fn column(&mut self, mjml: &str, text: &str) {
-        self.push(&format!("<mj-column>{mjml}</mj-column>"), text.trim());
-        if !text.trim().is_empty() {
-            self.text.push_str("\n\n");
-        }
-    }
-
     fn push(&mut self, mjml: &str, text: &str) {
         self.mjml.push_str(mjml);
         self.text.push_str(text);
     }
+}
+
+/// Returns the plain text of a component, followed by an empty line.
+fn paragraph(text: &str) -> String {
+    if text.trim().is_empty() { String::new() } else { format!("{}\n\n", text.trim()) }
 }
 
 /// Returns the brand's header. It omits a logo with a `data:` URL, which many email clients do not show.

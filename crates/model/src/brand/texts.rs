@@ -123,6 +123,7 @@ texts! {
         "Darse de baja o cambiar tus preferencias"
     ]
     EmailAddress "email_address" ["Email address", "E-Mail-Adresse", "Adresse e-mail", "Correo electrónico"]
+    FirstName "first_name" ["First name", "Vorname", "Prénom", "Nombre"]
     SignUp "sign_up" ["Subscribe", "Abonnieren", "S’abonner", "Suscribirse"]
     InvalidAddress "invalid_address" [
         "Enter an address such as name@example.org.",

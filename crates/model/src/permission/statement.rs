@@ -1,11 +1,11 @@
 //! *Statements* are a person's opt-ins and opt-outs. This module decides which of two conflicting statements applies.
 //! [`Profile::record`] is the only way to store one.
 
-use crate::confirmation::CONFIRMATION_ID_PREFIX;
+use crate::confirmation::{confirmed_on, covers_channel};
 use crate::ids::EnrolmentId;
 use crate::profile::{ALL_TOPICS, Consent, Profile, StatedFact, Subscription};
 use crate::small_map::SmallMap;
-use crate::suppression::SUPPRESSIBLE_KINDS;
+use crate::suppression::ImportId;
 use crate::taxonomy::ChannelKind;
 use crate::text_id::{PurposeId, TopicId};
 
@@ -40,12 +40,19 @@ pub enum StatementBasis {
     Undated,
     /// It was made in a browser that another person may have been using. It reverses no opt-out.
     Visitor,
+    /// Like `Undated`, with the [id of the import](crate::suppression::ImportId) of contacts, so that it can be undone.
+    Imported(u64),
 }
 
 impl StatementBasis {
     /// Returns whether the statement's time is when the recipient acted.
     pub fn proves_recipient_action(self) -> bool {
-        !matches!(self, Self::Undated | Self::Visitor)
+        !matches!(self, Self::Undated | Self::Visitor | Self::Imported(_))
+    }
+
+    /// Returns whether an import can have made the statement.
+    pub fn is_imported(self) -> bool {
+        matches!(self, Self::Undated | Self::Imported(_))
     }
 
     /// Infers the basis of a statement that was stored without one.
@@ -68,14 +75,22 @@ impl<T> StatedFact<T> {
             StatementBasis::Live => self.at >= opt_out.at,
             StatementBasis::Dated => self.at > opt_out.at,
             StatementBasis::Step(_) => self.at > opt_out.at || self.authority == opt_out.authority,
-            StatementBasis::Undated | StatementBasis::Visitor => false,
+            StatementBasis::Undated | StatementBasis::Visitor | StatementBasis::Imported(_) => false,
         }
     }
 
     /// Returns the type of channel on which the recipient confirmed it, if it is a double opt-in.
     pub fn confirmed_on(&self) -> Option<ChannelKind> {
-        let rest = self.source.strip_prefix(CONFIRMATION_ID_PREFIX)?;
-        SUPPRESSIBLE_KINDS.into_iter().find(|kind| rest.starts_with(kind.name()))
+        confirmed_on(&self.source)
+    }
+
+    /// Returns whether this is an opt-in from the import of contacts with that name. Release 0.3.0 recorded the name
+    /// only in the default source.
+    pub fn is_from_import(&self, name: &str) -> bool {
+        match self.authority {
+            StatementBasis::Imported(import) => ImportId(import) == ImportId::from_name(name),
+            basis => basis == StatementBasis::Undated && self.source.strip_prefix("import of ") == Some(name),
+        }
     }
 
     fn with_value<V>(&self, value: V) -> StatedFact<V> {
@@ -124,6 +139,13 @@ impl Profile {
         consents.chain(subscriptions)
     }
 
+    /// Returns the id and the time of each denied purpose, and of each topic that the customer has left.
+    pub fn opt_outs(&self) -> impl Iterator<Item = (&str, jiff::Timestamp)> {
+        let denied = self.consents.iter().filter(|(_, stated)| stated.value == Consent::Denied);
+        let left = self.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
+        denied.map(|(id, stated)| (id.as_str(), stated.at)).chain(left.map(|(id, stated)| (id.as_str(), stated.at)))
+    }
+
     /// Returns whether an opt-out applies to the purpose or topic of a preference.
     pub fn has_opted_out(&self, preference: &Preference) -> bool {
         match preference {
@@ -142,10 +164,11 @@ impl Profile {
         own.filter(|own| from_all.is_none_or(|from_all| own.reverses(from_all))).or(from_all)
     }
 
-    /// Returns the subscription to a topic, or else to all topics, if it applies.
-    pub(super) fn opt_in(&self, topic: Option<&TopicId>) -> Option<&StatedFact<Subscription>> {
+    /// Returns the subscription to a topic, or else to all topics, if it can reverse an opt-out on this type of
+    /// channel.
+    pub(super) fn opt_in(&self, topic: Option<&TopicId>, kind: ChannelKind) -> Option<&StatedFact<Subscription>> {
         let stated = if topic.is_some() { self.subscription(topic) } else { self.subscriptions.get(ALL_TOPICS) };
-        stated.filter(|stated| stated.value == Subscription::Subscribed)
+        stated.filter(|stated| stated.value == Subscription::Subscribed && covers_channel(&stated.source, kind))
     }
 
     /// Makes the existing subscriptions with time `at` lose the tie against an unsubscribe from all topics, which

@@ -8,6 +8,7 @@
 use jiff::Timestamp;
 
 use super::{ContactIntent, CustomerRecipient};
+use crate::confirmation::covers_channel;
 use crate::reason::{Reason, ReasonCode};
 use crate::suppression::{SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
@@ -70,9 +71,9 @@ impl RecipientSuppressions {
                 [contact.topic.as_ref(), on_channel.as_ref()].into_iter().find(|topic| *topic == Some(only))
             }
         };
-        let subscribed_at = |topic| person?.subscribed_at(topic);
+        let subscribed_at = |topic| person?.subscribed_at(topic, channel.kind);
         let resubscribed_at = |topic: Option<&TopicId>| {
-            self.lifted_at(SuppressionCause::Unsubscribe, &SuppressionScope::Topic(topic?.clone()))
+            self.lifted_at(SuppressionCause::Unsubscribe, &SuppressionScope::Topic(topic?.clone()), channel.kind)
         };
 
         let address_since = person.and_then(|person| person.profile.address_since(channel.address_trait()?));
@@ -99,7 +100,7 @@ impl RecipientSuppressions {
                 continue;
             };
             let started_at = self
-                .lifted_at(SuppressionCause::Stop, &SuppressionScope::Everything)
+                .lifted_at(SuppressionCause::Stop, &SuppressionScope::Everything, channel.kind)
                 .filter(|_| entry.cause == SuppressionCause::Stop);
             let reversed_at = subscribed_at(topic).max(resubscribed_at(topic)).max(started_at);
             if reversed_at <= Some(entry.at) {
@@ -111,9 +112,10 @@ impl RecipientSuppressions {
     }
 
     /// Returns when the current address's entry with this cause and scope was lifted.
-    fn lifted_at(&self, cause: SuppressionCause, scope: &SuppressionScope) -> Option<Timestamp> {
+    fn lifted_at(&self, cause: SuppressionCause, scope: &SuppressionScope, kind: ChannelKind) -> Option<Timestamp> {
         let entries = self.own.iter().filter_map(|record| record.entry(cause, scope));
-        entries.filter(|entry| !entry.is_active).map(|entry| entry.at).max()
+        // Release 0.3.0 stored the lift of a double opt-in for every type of channel.
+        entries.filter(|entry| !entry.is_active && covers_channel(&entry.detail, kind)).map(|entry| entry.at).max()
     }
 }
 

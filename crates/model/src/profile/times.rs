@@ -157,6 +157,11 @@ impl Profile {
         self.trait_times = TraitTimes::compact(self.trait_times.most, others, &self.traits, at);
     }
 
+    /// Returns when a trait was last set or removed, if that is known.
+    pub fn trait_time(&self, name: &str) -> Option<Timestamp> {
+        self.trait_times.others.get(name).or(self.trait_times.most.filter(|_| self.traits.contains_key(name)))
+    }
+
     /// Returns a time since which the address in that trait has not changed. `None` if no time is known.
     pub fn address_since(&self, name: &str) -> Option<Timestamp> {
         let since = self.restated_addresses.get(name).copied();

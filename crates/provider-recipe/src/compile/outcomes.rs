@@ -16,6 +16,7 @@ use crate::document::{OutcomesDocument, RepliesDocument, ReportRuleDocument};
 use crate::expression::RecipeExpression;
 use crate::recipe::AccountKeySpec;
 use crate::reply::ReplyMapping;
+use crate::template::StringTemplate;
 use crate::variables::{KEYWORD_VARIABLES, WEBHOOK_VARIABLES};
 use crate::verify::{TOKEN, VerificationMethod};
 use crate::webhook_report::{ItemsPath, OriginFields, ReportRule, WebhookMapping};
@@ -104,14 +105,24 @@ impl RecipeCompiler<'_> {
                 );
             }
         };
-        let each = document.each.as_deref().and_then(|each| self.each(Some(each), &path));
-        let from = self.expression(&document.from, &path.field("from"), &WEBHOOK_VARIABLES);
+        let each =
+            document.each.iter().flat_map(|all| &all.0).filter_map(|each| self.each(Some(each), &path)).collect();
+        self.require(
+            document.from.is_some() || document.raw.is_some(),
+            "outcomes.replies",
+            "needs `from` for the sender's address, or `raw` for a whole email",
+        );
         Some(ReplyMapping {
+            raw: self.optional(document.raw.as_ref(), &path.field("raw")),
+            fetch: document.fetch.as_ref().and_then(|url| self.ok_or_report(&path.field("fetch"), content_url(url))),
+            from: self.optional(document.from.as_ref(), &path.field("from")),
+            html: self.optional(document.html.as_ref(), &path.field("html")),
+            attachments: self.optional(document.attachments.as_ref(), &path.field("attachments")),
             when: self.optional(document.when.as_ref(), &path.field("when")),
             id: self.optional(document.id.as_ref(), &path.field("id")),
             text: self.expressions(document.text.as_ref().map_or(&[], |text| &text.0), &path.field("text")),
             subject: self.optional(document.subject.as_ref(), &path.field("subject")),
-            payload: self.optional(document.payload.as_ref(), &path.field("payload")),
+            payload: self.expressions(document.payload.as_ref().map_or(&[], |all| &all.0), &path.field("payload")),
             email_id: self.optional(document.email_id.as_ref(), &path.field("email_id")),
             at: self.optional(document.at.as_ref(), &path.field("at")),
             confirmed: document
@@ -122,7 +133,6 @@ impl RecipeCompiler<'_> {
             automatic: self.optional(document.automatic.as_ref(), &path.field("automatic")),
             kind,
             each,
-            from: from?,
         })
     }
 
@@ -144,6 +154,15 @@ impl RecipeCompiler<'_> {
     fn expressions(&mut self, sources: &[String], path: &DocumentPath) -> Vec<RecipeExpression> {
         sources.iter().filter_map(|source| self.expression(source, path, &WEBHOOK_VARIABLES)).collect()
     }
+}
+
+/// The request for a reply's content has the account's credentials, so a webhook must not choose its host.
+fn content_url(written: &str) -> Result<StringTemplate, String> {
+    let url = StringTemplate::compile(written, &WEBHOOK_VARIABLES)?;
+    if url.origin_expressions().next().is_some() || !written.starts_with("http") {
+        return Err("must be a URL with a fixed host, such as `https://api.example/emails/{{ item.id }}`".to_owned());
+    }
+    Ok(url)
 }
 
 fn verification_method(node: &YamlNode) -> Result<VerificationMethod, String> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::send::MessageStatus::{Bounced, Undelivered};
 use serde_json::{Value, json};
 
@@ -166,6 +167,66 @@ fn an_opt_out_is_found_or_counted_as_lost() {
     assert_eq!(by_username(json!({"user_id": "US.2", "wa_id": "1555"})).replies[0].from.as_str(), "1555");
     assert_eq!(
         by_username(json!({"user_id": "US.2"})),
-        WebhookReport { without_sender: 1, ..WebhookReport::default() }
+        WebhookReport { unmatched: vec![crate::UnmatchedReason::NoSender], ..WebhookReport::default() }
     );
+}
+
+fn whatsapp(field: &str, item: &Value) -> WebhookReport {
+    parse_webhook("whatsapp", &json!({"entry": [{"changes": [{"value": {field: [item]}}]}]}))
+}
+
+#[test]
+fn a_whatsapp_button_means_what_its_payload_says() {
+    for (label, payload, expected) in [
+        ("Cancel", "Cancel", None),
+        ("Stop", "booking-17-no", None),
+        ("No more", "STOP", Some(ReplyKeyword::Stop)),
+        ("Stop promotions", "Stop promotions", Some(ReplyKeyword::StopMarketing)),
+        ("Aktionen stoppen", "Aktionen stoppen", Some(ReplyKeyword::StopMarketing)),
+        ("Resume", "resume_promotions", Some(ReplyKeyword::ResumeMarketing)),
+        ("More", "never stop promotions", None),
+    ] {
+        let button = json!({"from": "1555", "type": "button", "button": {"text": label, "payload": payload}});
+        let reply = whatsapp("messages", &button).replies.remove(0);
+        assert_eq!((reply.keyword, reply.payload.as_deref(), &*reply.text), (expected, Some(payload), label));
+    }
+    let preference =
+        json!({"wa_id": "1555", "category": "marketing_messages", "value": "stop", "timestamp": 1_731_705_721});
+    assert_eq!(whatsapp("user_preferences", &preference).replies[0].keyword, Some(ReplyKeyword::StopMarketing));
+}
+
+#[test]
+fn captions_and_files_are_read_and_a_reaction_is_only_counted() {
+    let read = |kind: &str, content: Value| whatsapp("messages", &json!({"from": "1555", "type": kind, kind: content}));
+    for (kind, content, text, file) in [
+        ("image", json!({"caption": "A crack"}), "A crack", "image"),
+        ("document", json!({"caption": "My bill", "filename": "bill.pdf"}), "My bill", "bill.pdf"),
+        ("audio", json!({}), "", "audio"),
+        ("location", json!({"latitude": 52.5, "longitude": 13.25}), "52.5, 13.25", "location"),
+    ] {
+        let reply = read(kind, content).replies.remove(0);
+        assert_eq!((&*reply.text, reply.attachments), (text, vec![file.to_owned()]));
+    }
+    assert_eq!(read("reaction", json!({"emoji": "👍"})).unmatched, [crate::UnmatchedReason::NoRule]);
+    let picture = json!({"SmsStatus": "received", "From": "+1555", "Body": "", "MediaContentType0": "image/jpeg"});
+    assert_eq!(parse_webhook("twilio", &picture).replies[0].attachments, ["image/jpeg"]);
+}
+
+#[test]
+fn vendors_give_html_and_raw_emails_as_text() {
+    let html = "<div>Cancel order&nbsp;77</div>";
+    let raw = format!("From: ada@example.org\r\nContent-Type: text/html\r\n\r\n{html}");
+    let by_sns = json!({"notificationType": "Received", "content": BASE64_STANDARD.encode(&raw)}).to_string();
+    let sender = json!({"Email": "ada@example.org"});
+    for (name, body) in [
+        ("postmark", json!({"FromFull": sender, "TextBody": "", "HtmlBody": html})),
+        ("postmark", json!({"FromFull": sender, "RawEmail": raw})),
+        ("sendgrid", json!({"envelope": "{}", "from": "ada@example.org", "text": "\n", "html": html})),
+        ("sendgrid", json!({"envelope": "{}", "email": raw})),
+        ("mailgun", json!({"sender": "ada@example.org", "body-mime": raw})),
+        ("ses", json!({"Type": "Notification", "Message": by_sns})),
+    ] {
+        let parsed = parse_webhook(name, &body);
+        assert_eq!((&*parsed.replies[0].text, parsed.unmatched), ("Cancel order 77", Vec::new()), "{body}");
+    }
 }

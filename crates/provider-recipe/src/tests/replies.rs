@@ -17,7 +17,7 @@ fn replies_inherit_each_unless_the_body_is_a_reply() {
         {from: item.from, text: item.text}";
     let texts = |body| {
         let parsed = read(outcomes, &body);
-        (parsed.replies.into_iter().map(|reply| reply.text).collect::<Vec<_>>().join(" "), parsed.ignored)
+        (parsed.replies.iter().map(|reply| reply.text.as_str()).collect::<Vec<_>>().join(" "), parsed.ignored())
     };
     let report = json!({"id": 1, "status": "ok", "from": "+1999"});
     let reply = json!({"from": "+1555", "text": "inner"});

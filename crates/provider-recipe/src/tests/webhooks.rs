@@ -139,13 +139,13 @@ const NESTED: &str = r#"{"entry": [
 #[test]
 fn each_passes_through_nested_lists() {
     let parsed = parse_webhook(OUTCOMES, &[("webhook_password", "open")], &[], NESTED, None).unwrap();
-    let reports: Vec<_> = parsed.reports.into_iter().map(|report| (report.message, report.status)).collect();
+    let reports: Vec<_> = parsed.reports.iter().cloned().map(|report| (report.message, report.status)).collect();
     let by_ref = |text: &str| (ReportedMessageRef::Reference(text.to_owned()), MessageStatus::Delivered);
     assert_eq!(
         reports,
         [by_ref("xy"), (ReportedMessageRef::Id("7".to_owned()), MessageStatus::Undelivered), by_ref("z")]
     );
-    assert_eq!((parsed.ignored, parsed.replies[0].from.as_str()), (2, "1555"));
+    assert_eq!((parsed.ignored(), parsed.replies[0].from.as_str()), (2, "1555"));
 }
 
 #[test]

@@ -138,8 +138,18 @@ impl VariablesBuilder {
         if recipe.channel == ChannelKind::Push {
             self.value("device", Value::Map(device_fields(&to, device)));
         }
-        if let Some(HostedTemplate { name, language, parameters }) = held {
+        if let Some(HostedTemplate { name, language, parameters, image, links }) = held {
             let mut held = Self::default();
+            if let Some(url) = image {
+                held.text("image", url);
+            }
+            let link = |(button, suffix): (u32, String)| {
+                let index = Value::Int(i64::from(button) - 1);
+                Value::Map(
+                    [("index".to_owned(), index), ("suffix".to_owned(), Value::String(suffix))].into_iter().collect(),
+                )
+            };
+            held.value("links", Value::List(links.into_iter().map(link).collect()));
             held.text("name", name).text("language", language);
             let numbered =
                 (1..).zip(&parameters).map(|(number, text): (u32, _)| (number.to_string(), text.as_str().into()));

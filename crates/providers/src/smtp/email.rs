@@ -1,10 +1,12 @@
 //! Builds an RFC 5322 email from a rendered message. The same attempt always gives the same bytes.
 //!
 //! The Message-ID is derived from the send id, so that servers and clients that deduplicate messages drop a repeated
-//! attempt. The send id, epoch and attempt number also have their own headers.
+//! attempt. It also has the signed reference, which bounces and replies quote. The send id, epoch and attempt number
+//! have their own headers.
 
 use std::time::SystemTime;
 
+use baton_model::send::Category;
 use baton_ports::channel::{DeliveryAttempt, EmailAttachment, EmailMessage};
 use lettre::Message;
 use lettre::address::AddressError;
@@ -20,6 +22,9 @@ pub const HEADER_SEND_ID: &str = "X-Baton-Send-Id";
 pub const HEADER_EPOCH: &str = "X-Baton-Epoch";
 /// The header with the attempt's number within its epoch, from 1.
 pub const HEADER_ATTEMPT: &str = "X-Baton-Attempt";
+
+/// The header by whose fields Gmail's Postmaster Tools break down the rate of complaints.
+const FEEDBACK_ID: &str = "Feedback-ID";
 
 /// Why an email cannot be built.
 #[derive(Debug, thiserror::Error)]
@@ -38,6 +43,7 @@ pub(super) fn build(
     email: &EmailMessage,
     delivery: &DeliveryAttempt,
     from: &Mailbox,
+    reference: Option<&str>,
 ) -> Result<Message, BuildEmailError> {
     let from = match &email.from {
         Some(text) => mailbox("from", text)?,
@@ -45,7 +51,7 @@ pub(super) fn build(
     };
     let send = delivery.send_id;
     // The sender's domain, and not the node's: another node may make the next attempt.
-    let message_id = format!("<{send}@{}>", from.email.domain());
+    let message_id = baton_mail::reference::message_id(&send.to_string(), reference, from.email.domain());
     let mut builder = Message::builder()
         .from(from)
         .to(mailbox("to", &email.to)?)
@@ -73,11 +79,28 @@ pub(super) fn build(
     add(HEADER_SEND_ID, send.to_string());
     add(HEADER_EPOCH, delivery.epoch.to_string());
     add(HEADER_ATTEMPT, delivery.attempt.to_string());
+    if !email.extras.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case(FEEDBACK_ID))
+        && let Some(id) = feedback_id(delivery)
+    {
+        add(FEEDBACK_ID, id);
+    }
     if let Some(url) = &email.unsubscribe {
         add("List-Unsubscribe", format!("<{url}>"));
         add("List-Unsubscribe-Post", "List-Unsubscribe=One-Click".to_owned());
     }
     Ok(message)
+}
+
+/// Returns `JOURNEY:CHANNEL:CATEGORY:baton`. Gmail requires the last field to be the same in all of a sender's emails.
+fn feedback_id(delivery: &DeliveryAttempt) -> Option<String> {
+    let field = |id: &str| id.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"_.".contains(letter), "-");
+    let [journey, channel] = [delivery.journey.as_ref()?.as_str(), delivery.channel.as_str()].map(field);
+    let category = match delivery.category {
+        Category::Marketing => "marketing",
+        Category::Service => "service",
+        Category::Transactional => "transactional",
+    };
+    Some(format!("{journey}:{channel}:{category}:baton"))
 }
 
 /// Adds the body. MIME boundaries are derived from the send id, because lettre's would be random.

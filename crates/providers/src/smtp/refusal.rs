@@ -137,9 +137,11 @@ fn is_relay_problem(command: SmtpCommand, code: u16, text: &str) -> bool {
 
 /// Whether a refusal means that the recipient's address is invalid: no such mailbox (5.1.1) or domain (5.1.2), bad
 /// syntax (5.1.3), moved without forwarding (5.1.6), or a domain that accepts no email (5.1.10). 5.1.0 is too vague to
-/// count.
+/// count, and so is one of these codes with a text about spam or a full mailbox.
 fn is_invalid_address(command: SmtpCommand, text: &str) -> bool {
-    command != SmtpCommand::Sender && matches!(enhanced_code("5.", text), Some((1, 1..=3 | 6 | 10)))
+    command != SmtpCommand::Sender
+        && matches!(enhanced_code("5.", text), Some((1, 1..=3 | 6 | 10)))
+        && baton_mail::is_dead_address(text, "")
 }
 
 /// Detects an internal failure by its text, because Exim uses the same code for greylisting and for failed lookups.

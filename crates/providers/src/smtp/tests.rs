@@ -31,6 +31,7 @@ async fn retry_sends_the_same_email() {
         "Message-ID: <00000000000000000000000000000001@shop.example>",
         "Reply-To: care@shop.example",
         "To: ada@example.org",
+        "Feedback-ID: spring-sale:email:marketing:baton",
         "List-Unsubscribe: <https://shop.example/unsubscribe/customer-1>",
         "List-Unsubscribe-Post: List-Unsubscribe=One-Click",
         "X-Baton-Send-Id: 00000000000000000000000000000001",
@@ -45,7 +46,7 @@ fn every_line_of_the_text_ends_in_crlf() {
     let delivery = testing::email(1, 1);
     let RenderedMessage::Email(mut message) = delivery.message.clone() else { panic!("expected an email") };
     message.text = Some("a\rb\nc\r\nd".to_owned());
-    let built = email::build(&message, &delivery, &"hello@shop.example".parse().unwrap()).unwrap();
+    let built = email::build(&message, &delivery, &"hello@shop.example".parse().unwrap(), None).unwrap();
     assert!(String::from_utf8(built.formatted()).unwrap().contains("a\r\nb\r\nc\r\nd"));
 }
 

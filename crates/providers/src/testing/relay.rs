@@ -21,6 +21,8 @@ pub(crate) fn config(address: SocketAddr) -> SmtpConfig {
         credentials: None,
         from: "Shop <shop@shop.example>".to_owned(),
         hello_name: Some("node-1.shop.example".to_owned()),
+        return_path: None,
+        ca: None,
         connect_timeout: Duration::from_secs(2),
         timeout: Duration::from_secs(2),
     }

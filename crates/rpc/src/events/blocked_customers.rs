@@ -38,7 +38,7 @@ impl BlockedCustomers {
             EventOutcome::Retry { .. } | EventOutcome::Unknown => {
                 self.awaited.entry(customer.clone()).or_insert_with(|| message_id.clone());
             }
-            EventOutcome::Accepted(_) | EventOutcome::Duplicate | EventOutcome::Rejected { .. } => {}
+            EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) | EventOutcome::Rejected { .. } => {}
         }
     }
 

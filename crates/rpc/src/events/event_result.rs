@@ -20,7 +20,9 @@ pub(super) fn to_pb(outcome: &EventOutcome) -> pb::EventResult {
             position: Some(position_to_pb(*position)),
             warnings: warnings.iter().map(warning::to_pb).collect(),
         }),
-        EventOutcome::Duplicate => Kind::Duplicate(pb::Duplicate {}),
+        EventOutcome::Duplicate(reused) => {
+            Kind::Duplicate(pb::Duplicate { warnings: reused.iter().map(warning::to_pb).collect() })
+        }
         EventOutcome::Rejected { reason, field } => Kind::Rejected(pb::Rejected {
             reason: reason.code.as_str().to_owned(),
             field: field.clone().unwrap_or_default(),
@@ -44,7 +46,7 @@ pub(super) fn from_pb(result: pb::EventResult) -> EventOutcome {
                 warnings: warnings.into_iter().map(warning::from_pb).collect(),
             })
         }
-        Some(Kind::Duplicate(_)) => EventOutcome::Duplicate,
+        Some(Kind::Duplicate(mut duplicate)) => EventOutcome::Duplicate(duplicate.warnings.pop().map(warning::from_pb)),
         Some(Kind::Rejected(pb::Rejected { reason, field, message })) => {
             let code = reason.parse().unwrap_or(ReasonCode::InvalidEvent);
             EventOutcome::Rejected { reason: Reason::new(code, message), field: (!field.is_empty()).then_some(field) }
@@ -80,7 +82,7 @@ pub fn record_metrics(observer: &dyn RpcObserver, results: &[EventOutcome]) {
 fn metric_label(outcome: &EventOutcome) -> &'static str {
     match outcome {
         EventOutcome::Accepted(_) => "accepted",
-        EventOutcome::Duplicate => "duplicate",
+        EventOutcome::Duplicate(_) => "duplicate",
         EventOutcome::Rejected { .. } => "rejected",
         EventOutcome::Retry { .. } => "retry",
         EventOutcome::Unknown => "unknown",
@@ -121,7 +123,7 @@ mod tests {
         let warnings = vec![EventWarning::new("not_published", "properties.topic", "there is no topic `x`".to_owned())];
         let accepted =
             [EventOutcome::Accepted(position.into()), EventOutcome::Accepted(EventAcceptance { position, warnings })];
-        let others = [EventOutcome::Duplicate, EventOutcome::Unknown].into_iter().chain(accepted);
+        let others = [EventOutcome::Duplicate(None), EventOutcome::Unknown].into_iter().chain(accepted);
         for outcome in others.chain(retries).chain(rejections) {
             assert_eq!(from_pb(to_pb(&outcome)), outcome);
         }

@@ -61,7 +61,7 @@ impl_customer_request!(
     DropMessageRequest, ResendMessageRequest, GetMessageContentRequest, EndJourneyRequest, DecideApprovalRequest,
     SimulateRequest, PreviewTemplateRequest, ExportCustomerRequest, EraseCustomerRequest, AllowCustomerRequest,
     ListErasuresRequest, MergeCustomersRequest, RecommendRequest, SendMessageRequest,
-    GetConversationRequest,
+    GetConversationRequest, GetMessageRequest,
     ConversationAction, StartExportRequest,
     UpdateContactRequest
 );

@@ -35,7 +35,7 @@ pub(crate) struct FakeNode {
 fn result_for(event: &IngestEvent) -> EventOutcome {
     let retry = |reason| EventOutcome::Retry { reason, after: Duration::from_millis(250) };
     match event.event.name.as_str() {
-        "repeat" => EventOutcome::Duplicate,
+        "repeat" => EventOutcome::Duplicate(None),
         "old" => EventOutcome::Rejected { reason: Reason::new(ReasonCode::TooOld, "400 d"), field: None },
         "busy" => retry(RetryReason::CustomerBusy),
         "lost" => EventOutcome::Unknown,

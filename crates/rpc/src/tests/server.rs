@@ -81,6 +81,7 @@ async fn reflection_lists_every_service() {
         "baton.v1.DefinitionService",
         "baton.v1.DraftService",
         "baton.v1.EventService",
+        "baton.v1.FanOutService",
         "baton.v1.FeedService",
         "baton.v1.ImageService",
         "baton.v1.InboxService",

@@ -35,7 +35,7 @@ use crate::priority::{at_low_priority, with_low_priority_workers};
 
 /// A keyspace flushes its memtable at a size between this value and twice as much. The size varies by keyspace because
 /// shards fill at the same rate, and should not all flush at about the same time.
-const MEMTABLE_BYTES: u64 = 4 << 20;
+const MEMTABLE_BYTES: u64 = 3 << 20;
 /// The bytes written to a keyspace between checks for a due compaction. This is less than one memtable.
 const COMPACTION_CHECK_BYTES: u64 = MEMTABLE_BYTES / 2;
 /// The limit for full journals on disk, above which fjall flushes the memtables that pin the oldest one. Crash recovery

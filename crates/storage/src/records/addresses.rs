@@ -1,4 +1,5 @@
-//! A shard's index from email addresses and phone numbers to customers.
+//! A shard's index from email addresses and phone numbers to customers. The names of lists and the ids of groups are
+//! indexed as two further types of address.
 //!
 //! Key: kind 0x34, a byte for the address type, the address, 0x00 and the customer. The value is 1 for a current
 //! address, 2 for an address in the customer's backlog (stored events that are not yet applied), or 3 for a former
@@ -9,8 +10,10 @@
 //! their address during the backfill. A row therefore counts only if the profile confirms it, or if it came from a
 //! backlog that still exists.
 
-use baton_customer::AddressChange;
+use baton_customer::{AddressChange, SetChange};
 use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::customer_set::CustomerSet;
+use baton_model::identity::IdentityStatus;
 use baton_model::ids::WorkspaceId;
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
@@ -34,13 +37,33 @@ const FORMER: &[u8] = &[3];
 /// The progress of the backfill. Once this row exists, every decision maintains the index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AddressIndexProgress {
-    /// The customers up to and including this id are indexed. `None` means none yet.
+    /// The addresses of the customers up to and including this id are indexed. `None` means none yet.
     UpTo(Option<CustomerId>),
-    /// All customers are indexed.
+    /// All addresses are indexed. Lists and groups follow once every node maintains them.
+    AddressesComplete,
+    /// The lists and groups of the customers up to and including this id are indexed too.
+    SetsUpTo(CustomerId),
+    /// Everything is indexed.
     Complete,
 }
 
-layout_enum!(AddressIndexProgress { 1 => UpTo(last), 2 => Complete });
+layout_enum!(AddressIndexProgress { 1 => UpTo(last), 2 => AddressesComplete, 3 => SetsUpTo(last), 4 => Complete });
+
+impl AddressIndexProgress {
+    /// Whether every email address and phone number has a row.
+    pub fn has_all_addresses(&self) -> bool {
+        !matches!(self, Self::UpTo(_))
+    }
+
+    /// The last customer of the pass that is in progress.
+    pub(super) fn into_cursor(self) -> Option<CustomerId> {
+        match self {
+            Self::UpTo(last) => last,
+            Self::SetsUpTo(last) => Some(last),
+            Self::AddressesComplete | Self::Complete => None,
+        }
+    }
+}
 
 /// Reads the backfill progress, or `None` if the shard has no index.
 pub fn address_index_progress(records: &dyn Records) -> Result<Option<AddressIndexProgress>, ReadRowError> {
@@ -56,34 +79,69 @@ pub fn address_index_progress_write(progress: Option<&AddressIndexProgress>) -> 
 /// Returns the index writes for a customer's changed addresses.
 pub fn address_writes(customer: &CustomerId, changes: &[AddressChange]) -> impl Iterator<Item = RowWrite> {
     changes.iter().map(|change| {
-        row(&change.address, customer, change.is_current.then_some(CURRENT).or(change.is_former.then_some(FORMER)))
+        row(
+            address_prefix(&change.address),
+            customer,
+            change.is_current.then_some(CURRENT).or(change.is_former.then_some(FORMER)),
+        )
     })
+}
+
+/// Returns the index writes for the lists and groups that a customer has joined or left.
+pub fn set_writes(customer: &CustomerId, changes: &[SetChange]) -> impl Iterator<Item = RowWrite> {
+    changes.iter().map(|change| row(set_prefix(&change.set), customer, change.is_member.then_some(CURRENT)))
 }
 
 /// Returns the index write for an address in the customer's backlog.
 pub fn stored_address_write(customer: &CustomerId, address: &LookupAddress) -> RowWrite {
-    row(address, customer, Some(IN_BACKLOG))
+    row(address_prefix(address), customer, Some(IN_BACKLOG))
 }
 
-/// Returns the index writes for up to `max` customers after `after`, and the resulting progress.
+/// Returns the index writes for the next customers, and the resulting progress. It stops after `max` customers, or once
+/// it has twice as many rows.
 pub fn index_addresses(
     records: &dyn Records,
-    mut after: Option<CustomerId>,
+    mut progress: AddressIndexProgress,
     max: usize,
 ) -> Result<(Vec<RowWrite>, AddressIndexProgress), ReadRowError> {
-    let mut ids = CustomerIds::new(records, after.as_ref());
+    let indexes_sets = progress.has_all_addresses();
+    let mut ids = CustomerIds::new(records, progress.clone().into_cursor().as_ref());
     let mut rows = Vec::new();
     for _ in 0..max {
-        let Some(customer) = ids.next().transpose()? else { return Ok((rows, AddressIndexProgress::Complete)) };
+        let Some(customer) = ids.next().transpose()? else {
+            return Ok((
+                rows,
+                if indexes_sets { AddressIndexProgress::Complete } else { AddressIndexProgress::AddressesComplete },
+            ));
+        };
         match profile_of(records, &customer) {
+            Ok(profile) if indexes_sets => {
+                rows.extend(set_writes(&customer, &SetChange::between(&Profile::default(), &profile)));
+            }
             Ok(profile) => rows.extend(address_writes(&customer, &AddressChange::all(&profile))),
             // Skip a corrupt customer, so that the others are still indexed.
             Err(ReadRowError::Row { .. }) => {}
             Err(error) => return Err(error),
         }
-        after = Some(customer);
+        progress = if indexes_sets {
+            AddressIndexProgress::SetsUpTo(customer)
+        } else {
+            AddressIndexProgress::UpTo(Some(customer))
+        };
+        if rows.len() >= 2 * max {
+            break;
+        }
     }
-    Ok((rows, AddressIndexProgress::UpTo(after)))
+    Ok((rows, progress))
+}
+
+/// Which customers count as having an address.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct HolderFilter {
+    /// Those who had it earlier count too.
+    pub include_former: bool,
+    /// Those who may have typed another person's address do not count, unless they have opted out.
+    pub skip_unverified: bool,
 }
 
 /// Returns up to `max` customers who have `address`, ordered by id.
@@ -91,7 +149,7 @@ pub fn customers_with_address(
     records: &dyn Records,
     address: &LookupAddress,
     max: usize,
-    include_former: bool,
+    HolderFilter { include_former, skip_unverified }: HolderFilter,
 ) -> Result<Vec<CustomerId>, ReadRowError> {
     let prefix = address_prefix(address);
     let prefix_len = prefix.len();
@@ -108,21 +166,47 @@ pub fn customers_with_address(
             continue;
         }
         let is_stored = row.value == IN_BACKLOG && !backlog(records, &customer)?.is_empty();
-        if is_stored
-            || LookupAddress::from_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref()
-                == Some(address)
-        {
+        let has_address = |profile: Profile| {
+            let is_unverified = address.kind() == AddressKind::Email && profile.identity == IdentityStatus::Unverified;
+            LookupAddress::from_traits(address.kind(), &profile.traits).as_ref() == Some(address)
+                && !(skip_unverified && is_unverified && profile.opt_outs().next().is_none())
+        };
+        if is_stored || has_address(profile_of(records, &customer)?) {
             customers.push(customer);
         }
     }
     Ok(customers)
 }
 
+/// Returns up to `max` members of a list or a group after `after`, ordered by id.
+pub fn set_members(
+    records: &dyn Records,
+    set: &CustomerSet,
+    after: Option<&CustomerId>,
+    max: usize,
+) -> Result<Vec<CustomerId>, ReadRowError> {
+    let prefix = set_prefix(set);
+    let last = after.map(|customer| row(prefix.clone(), customer, None).key);
+    let mut rows = records.range(last.into_iter().fold(KeyRange::prefix(prefix.clone()), KeyRange::after));
+    let mut members = Vec::new();
+    while members.len() < max
+        && let Some(row) = rows.next().transpose()?
+    {
+        let customer = key::read_member(&row.key, prefix.len())?;
+        if CustomerSet::all_of(&profile_of(records, &customer)?).contains(set) {
+            members.push(customer);
+        }
+    }
+    Ok(members)
+}
+
 /// Returns the write that recreates the index row `key`, if the customer's profile has that address.
 pub(super) fn confirmed_by_profile(records: &dyn Records, key: &[u8]) -> Result<Option<RowWrite>, ReadRowError> {
     let customer = customer_in_key(key)?;
-    let all = AddressChange::all(&profile_of(records, &customer)?);
-    Ok(address_writes(&customer, &all).find(|row| row.key == key))
+    let profile = profile_of(records, &customer)?;
+    let addresses = AddressChange::all(&profile);
+    let sets = SetChange::between(&Profile::default(), &profile);
+    Ok(address_writes(&customer, &addresses).chain(set_writes(&customer, &sets)).find(|row| row.key == key))
 }
 
 /// Parses the customer id from the key of an index row.
@@ -152,8 +236,18 @@ fn address_prefix(address: &LookupAddress) -> Vec<u8> {
     key
 }
 
-fn row(address: &LookupAddress, customer: &CustomerId, value: Option<&'static [u8]>) -> RowWrite {
-    let mut key = address_prefix(address);
+fn set_prefix(set: &CustomerSet) -> Vec<u8> {
+    let (tag, name) = match set {
+        CustomerSet::List(name) => (3, name),
+        CustomerSet::Group(id) => (4, id),
+    };
+    let mut key = key::prefix(RowKind::Address);
+    key.push(tag);
+    key::put_text(&mut key, name);
+    key
+}
+
+fn row(mut key: Vec<u8>, customer: &CustomerId, value: Option<&'static [u8]>) -> RowWrite {
     key.extend_from_slice(customer.as_str().as_bytes());
     RowWrite { key: key.into(), value: value.map(Bytes::from_static) }
 }

@@ -4,9 +4,10 @@
 //! Key: kind 0x10, the customer, 0x00, 0x80 and the input's number, big endian. Value: layout version 1. A customer
 //! keeps up to 10,000 events, and the other inputs between them.
 
-use baton_customer::{EventContent, EventEntry, EventRow, HistoryInput, HistoryRow, ModelChoice};
+use baton_customer::{EventArrival, EventContent, EventEntry, EventRow, HistoryInput, HistoryRow, ModelChoice};
 use baton_governance::{AttemptOutcome, ProviderReply};
 use baton_model::event::EventKind;
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::inbox::InboxMessage;
@@ -22,10 +23,47 @@ use super::layout::{
 /// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(HistoryRow { number, at, version, input });
+/// Precedes the data format of an input that has one. No [`HistoryInput`] has this tag.
+const FORMAT_MARK: u8 = 0;
+
+impl Layout for HistoryRow {
+    fn put(&self, out: &mut Vec<u8>) {
+        let Self { number, at, version, format, input } = self;
+        (*number, (*at, *version)).put(out);
+        if let Some(DataFormat(format)) = format {
+            out.push(FORMAT_MARK);
+            format.put(out);
+        }
+        input.put(out);
+    }
+
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        let (number, (at, version)) = Layout::take(input)?;
+        Ok(Self { number, at, version, format: take_format(input)?, input: Layout::take(input)? })
+    }
+}
+
+#[cfg(test)]
+impl super::tests::generator::Generate for HistoryRow {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        use super::tests::generator::Generate;
+        let ((number, at), (version, input)) = Generate::generate(choices);
+        Self { number, at, version, format: Option::generate(choices).map(DataFormat), input }
+    }
+}
+
+fn take_format(input: &mut ByteReader<'_>) -> Result<Option<DataFormat>, MalformedDataError> {
+    if input.rest().first() != Some(&FORMAT_MARK) {
+        return Ok(None);
+    }
+    input.byte()?;
+    Ok(Some(DataFormat(Layout::take(input)?)))
+}
+
+layout_enum!(EventArrival { 0 => Normal, 1 => FromTheFuture, 2 => Late });
 layout_struct!(ModelChoice { value, confidence });
 layout_enum!(HistoryInput {
-    1 => Event { event, traits, from_the_future },
+    1 => Event { event, traits, arrival },
     2 => Timer { timer, due },
     3 => Permit { send, epoch },
     4 => Outcome { send, outcome },
@@ -102,6 +140,7 @@ pub(crate) fn read_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptRes
         let _number = InputNumber::take(input)?;
         let at = Timestamp::take(input)?;
         let _version = DefinitionsVersion::take(input)?;
+        take_format(input)?;
         if !matches!(input.rest().first(), Some(&(OUTCOME | OUTCOME_NOTED | ATTEMPTED))) {
             input.bytes(input.rest().len())?;
             return Ok((at, None));
@@ -123,6 +162,7 @@ pub(crate) fn summarise_input(bytes: &[u8]) -> Result<InputSummary, MalformedDat
         let number = Layout::take(input)?;
         let at = Layout::take(input)?;
         let version = Layout::take(input)?;
+        take_format(input)?;
         let event = match input.rest().first() {
             Some(&tag @ (EVENT | EMITTED | ABSORBED)) => {
                 input.byte()?;
@@ -131,7 +171,7 @@ pub(crate) fn summarise_input(bytes: &[u8]) -> Result<InputSummary, MalformedDat
                     Fields::take(input)?;
                 }
                 if tag == EVENT {
-                    input.bool()?;
+                    EventArrival::take(input)?;
                 }
                 Some(event)
             }

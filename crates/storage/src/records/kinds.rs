@@ -195,6 +195,10 @@ kinds! {
     KeyHolderTag = 0x78,
     /// Why a provider refused a member.
     MemberRefusal = 0x79,
+    /// An event that is being given to the members of a list or a group, in the system group.
+    FanOut = 0x7a,
+    /// The result of such a fan-out, in the system group.
+    EndedFanOut = 0x7b,
 }
 
 /// How backups and privacy operations treat the rows of one kind.
@@ -422,6 +426,7 @@ impl RowKind {
             | Self::ProposalDetails
             | Self::FitTable
             | Self::Image
+            | Self::FanOut
             | Self::Draft => impersonal(BackupInclusion::System),
             Self::Restoration | Self::KillSwitches => impersonal(BackupInclusion::SystemLast),
             Self::CopiedShard | Self::SyncedList | Self::FeedConsumer | Self::ListControl | Self::PausedSyncs => {
@@ -450,6 +455,7 @@ impl RowKind {
             | Self::SlotTable
             | Self::FeedState
             | Self::Incarnation
+            | Self::EndedFanOut
             | Self::RestoreSource => impersonal(BackupInclusion::Omitted),
             Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention | Self::EventNames => {
                 impersonal(BackupInclusion::ArchiveOnly)
@@ -518,6 +524,8 @@ impl RowKind {
             | Self::FitTable
             | Self::Image
             | Self::Draft
+            | Self::FanOut
+            | Self::EndedFanOut
             | Self::SyncedList
             | Self::SyncedMember
             | Self::Rebuild

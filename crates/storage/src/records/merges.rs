@@ -6,7 +6,8 @@
 //!
 //! Key of a request: kind 0x25, the customer, 0x00, the other customer, 0x00, a tag and the claim's number. Key of the
 //! settings: kind 0x5a alone, in the system group (the Raft group for cluster-wide state). Values: layout version 1.
-//! Version 2 of the settings has the same fields, and means that merging was never off.
+//! Version 2 of the settings has the same fields, and means that merging was never off. Version 3 stores that
+//! as a field, and means that subscribers are merged.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use baton_customer::{
     MergeHandover, MergeStep,
 };
 use baton_model::erasure::{RetainedState, Tombstone};
-use baton_model::identity::{MergeMode, MergeSettings};
+use baton_model::identity::{MergeMode, MergeSettings, SubscriberMerging};
 use baton_model::ids::SendId;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -32,6 +33,9 @@ use super::{ReadRowError, history, identity, identity_of, render_inputs};
 
 /// Marks the key of a [`CrossCustomerTask::Forget`].
 const FORGET_TAG: u8 = 4;
+
+/// The layout version of settings under which subscribers are merged.
+const WITH_SUBSCRIBERS: u8 = 3;
 
 /// A piece ends with the row that brings it to this size.
 const PIECE_BYTES: usize = 256 * 1024;
@@ -59,8 +63,8 @@ pub enum MergeCall {
     },
     /// Reads the opt-outs of an id, which need not exist.
     OptOuts,
-    /// Repeats a step that the id's shard may have lost in a rebuild.
-    Repair(MergeStep),
+    /// Carries out one step, such as one that the id's shard may have lost in a rebuild.
+    Step(MergeStep),
 }
 
 /// The response to a [`MergeCall`].
@@ -91,13 +95,14 @@ layout_enum!(CrossCustomerTask {
     2 => Resume(claim),
     3 => Seal(claim),
     4 => Forget { tombstone, is_open },
+    5 => LinkSubscribers { emails, phone, number, at },
 });
 layout_enum!(MergeCall {
     1 => Seal { into, claim, from },
     2 => Confirm,
     3 => Forget { tombstone, expected_primary },
     4 => OptOuts,
-    5 => Repair(step),
+    5 => Step(step),
 });
 layout_enum!(MergeReply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next), 4 => OptOuts(kept) });
 layout_struct!(MergeCursor { before, send });
@@ -134,6 +139,7 @@ pub fn request_write(request: &CrossCustomerRequest) -> RowWrite {
         CrossCustomerTask::Merge(claim) => (1, claim.number.0),
         CrossCustomerTask::Resume(claim) => (2, claim.number.0),
         CrossCustomerTask::Seal(claim) => (3, claim.number.0),
+        CrossCustomerTask::LinkSubscribers { number, .. } => (5, number.0),
         CrossCustomerTask::Forget { tombstone, .. } => {
             (FORGET_TAG, tombstone.erased_at.as_millisecond().cast_unsigned())
         }
@@ -198,6 +204,8 @@ where
             let expected_primary = is_open.then(|| customer.clone());
             return call(MergeCall::Forget { tombstone: Arc::clone(tombstone), expected_primary }).await.map(drop);
         }
+        // This has no steps of its own. The node looks for subscribers, and claims each in a separate request.
+        CrossCustomerTask::LinkSubscribers { .. } => return Ok(()),
         CrossCustomerTask::Seal(_) => return Err(QueryError::internal("a shard seals its own customers").into()),
     };
     let mut from = None;
@@ -323,14 +331,22 @@ pub fn repairs(id: &CustomerId, identity: &CustomerIdentity) -> impl Iterator<It
 pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadRowError> {
     let key = key::prefix(RowKind::MergeSettings);
     let Some(value) = records.get(&key)? else { return Ok(MergeSettings::default()) };
+    let malformed = |cause| ReadRowError::row("merge settings", &key, cause);
+    if value.first() == Some(&WITH_SUBSCRIBERS) {
+        let ((mode, blocked_ids), was_never_off) = decode_row(WITH_SUBSCRIBERS, &value).map_err(malformed)?;
+        return Ok(MergeSettings { mode, subscribers: SubscriberMerging::On, blocked_ids, was_never_off });
+    }
     let was_never_off = value.first() != Some(&VERSION);
-    let (mode, blocked_ids) = decode_row(VERSION + u8::from(was_never_off), &value)
-        .map_err(|cause| ReadRowError::row("merge settings", &key, cause))?;
-    Ok(MergeSettings { mode, blocked_ids, was_never_off })
+    let (mode, blocked_ids) = decode_row(VERSION + u8::from(was_never_off), &value).map_err(malformed)?;
+    Ok(MergeSettings { mode, subscribers: SubscriberMerging::Off, blocked_ids, was_never_off })
 }
 
 /// Returns the write that stores the merge settings.
 pub fn settings_write(settings: &MergeSettings) -> RowWrite {
-    let value = encode_row(VERSION + u8::from(settings.was_never_off), &(settings.mode, settings.blocked_ids.clone()));
+    let fields = (settings.mode, settings.blocked_ids.clone());
+    let value = match settings.subscribers {
+        SubscriberMerging::On => encode_row(WITH_SUBSCRIBERS, &(fields, settings.was_never_off)),
+        SubscriberMerging::Off => encode_row(VERSION + u8::from(settings.was_never_off), &fields),
+    };
     RowWrite { key: key::prefix(RowKind::MergeSettings).into(), value: Some(value) }
 }

@@ -8,10 +8,12 @@
 //! * Version 4 adds former addresses, a *guest* (another person who used one of the customer's anonymous ids), and the
 //!   *authority* of each consent and subscription. That is how it was given, for example live by the recipient or in
 //!   an undated import, which decides whether it can reverse an opt-out.
+//! * Version 5 has the identity status, followed by the section in one of the other versions.
 //!
-//! Versions 3 and 4 are written only for profiles that need them.
+//! Versions 3 to 5 are written only for profiles that need them.
 
 use baton_model::format::DataFormat;
+use baton_model::identity::IdentityStatus;
 use baton_model::permission::StatementBasis;
 use baton_model::profile::{
     BlockedAddress, Consent, Device, FormerAddress, Guest, LastSeen, Profile, StatedFact, Subscription, SupportTicket,
@@ -35,8 +37,22 @@ const VERSION_3: u8 = 3;
 /// The layout of a profile with authorities, former addresses or a guest.
 const VERSION_4: u8 = 4;
 
+/// The layout of a profile whose identity status is known.
+const VERSION_5: u8 = 5;
+
 /// Encodes the section in a layout that the data format `format` allows.
 pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
+    let rest = write_without_identity(profile, format);
+    if format < DataFormat::SUBSCRIBERS || profile.identity == IdentityStatus::Unknown {
+        return rest;
+    }
+    encode_row_with(VERSION_5, |out| {
+        profile.identity.put(out);
+        out.extend_from_slice(&rest);
+    })
+}
+
+fn write_without_identity(profile: &Profile, format: DataFormat) -> Bytes {
     let has_explicit_authorities = profile.consents.values().any(has_explicit_authority)
         || profile.subscriptions.values().any(has_explicit_authority);
     if format >= DataFormat::PERSONAL_OPT_OUTS
@@ -64,6 +80,16 @@ pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
 
 /// Decodes the section from any layout version.
 pub(crate) fn read(row: &[u8]) -> Result<Profile, MalformedDataError> {
+    if row.first() != Some(&VERSION_5) {
+        return read_without_identity(row);
+    }
+    decode_row_with(VERSION_5, row, |input| {
+        let identity = Layout::take(input)?;
+        Ok(Profile { identity, ..read_without_identity(input.bytes(input.rest().len())?)? })
+    })
+}
+
+fn read_without_identity(row: &[u8]) -> Result<Profile, MalformedDataError> {
     match row.first() {
         Some(1) => decode_row_with(1, row, take_version_1),
         Some(&VERSION) => decode_row(VERSION, row),
@@ -155,7 +181,8 @@ fn take_version_1(input: &mut ByteReader<'_>) -> Result<Profile, MalformedDataEr
 layout_struct!(BlockedAddress { channel, address, stated });
 layout_struct!(Guest { visitor, traits, until });
 layout_struct!(FormerAddress { kind, address, country, until });
-layout_enum!(StatementBasis { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor });
+layout_enum!(IdentityStatus { 1 => Unknown, 2 => Provisional, 3 => Unclaimed, 4 => Unverified, 5 => Claimed, 6 => Sender });
+layout_enum!(StatementBasis { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor, 6 => Imported(import) });
 // `most` is the timestamp that most traits share, and `others` has the exceptions.
 layout_struct!(TraitTimes { most, others });
 layout_struct!(LastSeen { timezone, locale });

@@ -48,6 +48,11 @@ pub fn tombstone_copy_write(tombstone: &Tombstone) -> RowWrite {
     write(copy_key(tombstone.id), tombstone)
 }
 
+/// Reads the copy of one tombstone.
+pub fn tombstone_copy(records: &dyn Records, id: ErasureId) -> Result<Option<Tombstone>, ReadRowError> {
+    read_range(records, KeyRange::prefix(copy_key(id)), "tombstone copy").next().transpose()
+}
+
 /// Reads the tombstone copies after `after`, ordered by id.
 pub fn tombstone_copies(
     records: &dyn Records,

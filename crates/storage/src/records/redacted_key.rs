@@ -99,6 +99,8 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::FitTable
         | RowKind::EventNames
         | RowKind::Draft
+        | RowKind::FanOut
+        | RowKind::EndedFanOut
         | RowKind::SyncedList
         | RowKind::Rebuild
         | RowKind::TombstoneCopy

@@ -3,7 +3,7 @@
 //! group (the Raft group for cluster-wide state).
 //!
 //! Keys: kinds 0x50 to 0x53, with 16-byte keyed hashes in place of addresses and tokens. Values: layout version 1, or
-//! up to 3 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
+//! up to 4 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
 //! a token is removed when its provider reports it as invalid, or when it is old and its owner no longer has it.
 
 pub mod feed;
@@ -85,6 +85,8 @@ pub enum SuppressionChange {
     Release(ListKey, TokenOwner),
     /// Removes the readable parts of an address's record, if it is listed.
     Conceal(ListKey),
+    /// Notes that a customer with this address was erased.
+    MarkErased(ListKey),
     /// Writes or deletes a raw row. The entries of an address are merged with the existing ones.
     Row {
         /// The row's key.
@@ -116,6 +118,7 @@ layout_enum!(SuppressionChange {
     5 => Conceal(key),
     6 => Import { key, national, statement, import },
     7 => UndoImport(key, import),
+    8 => MarkErased(key),
 });
 layout_enum!(SuppressionEffect { 1 => None, 2 => Toggled, 3 => TokenLost(customer, at) });
 layout_enum!(ChannelKind {
@@ -323,6 +326,10 @@ impl Overlay<'_> {
                 if self.get(&key)? == Some(owner) {
                     self.written.insert(key, None);
                 }
+                Ok(SuppressionEffect::None)
+            }
+            SuppressionChange::MarkErased(address) => {
+                self.update(key_of(RowKind::Suppression, &[address]), |record| record.is_erased = true)?;
                 Ok(SuppressionEffect::None)
             }
             SuppressionChange::Conceal(address) => {

@@ -102,7 +102,7 @@ fn is_erased(records: &dyn Records, customer: &CustomerId, send: SendId) -> Resu
 
 /// Returns whether the stored position of a background scan is a customer who no longer exists.
 pub fn cursor_names_erased_customer(records: &dyn Records) -> Result<bool, ReadRowError> {
-    let index = if let Some(AddressIndexProgress::UpTo(last)) = address_index_progress(records)? { last } else { None };
+    let index = address_index_progress(records)?.and_then(AddressIndexProgress::into_cursor);
     for customer in adoption(records)?.reached.map(|(_, last)| last).into_iter().chain(index) {
         if !has_customer(records, &customer)? {
             return Ok(true);

@@ -26,6 +26,7 @@ pub struct RecipeMetrics {
     unmatched: Family<ProviderLabel, Counter>,
     paused: Family<ProviderLabel, Gauge>,
     items: Family<ItemLabels, Counter>,
+    unmatched_items: Family<Vec<(&'static str, String)>, Counter>,
     channels_paused: Family<Vec<(&'static str, String)>, Gauge>,
 }
 
@@ -55,6 +56,12 @@ impl RecipeMetrics {
         self.items.get_or_create(&ItemLabels { provider: provider.to_owned(), result }).inc_by(count as u64);
     }
 
+    /// Counts an item of a provider's webhook or mailbox that had no effect.
+    pub fn count_unmatched(&self, provider: &str, reason: &str) {
+        let labels = vec![("provider", provider.to_owned()), ("reason", reason.to_owned())];
+        self.unmatched_items.get_or_create(&labels).inc();
+    }
+
     /// Sets whether a channel is paused because of bounces or complaints.
     pub fn set_channel_paused(&self, channel: &str, is_paused: bool) {
         let plain = channel.replace(['"', '\\'], "_");
@@ -77,7 +84,12 @@ impl RecipeMetrics {
             "Items received in provider webhooks, by provider and result",
             self.items.clone(),
         );
-        let help = "Whether a channel is paused because of bounces or complaints: 1 or 0";
+        registry.register(
+            "provider_unmatched_items",
+            "Items of provider webhooks and mailboxes that had no effect, by provider and reason",
+            self.unmatched_items.clone(),
+        );
+        let help = "Whether a channel, or a journey on it, is paused because of bounces or complaints: 1 or 0";
         registry.register("channel_paused", help, self.channels_paused.clone());
     }
 }

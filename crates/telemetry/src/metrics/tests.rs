@@ -208,7 +208,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 77] = [
         "channel_paused",
         "gauge",
         "",
-        "Whether a channel is paused because of bounces or complaints: 1 or 0.",
+        "Whether a channel, or a journey on it, is paused because of bounces or complaints: 1 or 0.",
         "channel_paused{channel=\"email\"} 1",
     ),
     (

@@ -17,23 +17,28 @@ use crate::value::LiquidValue;
 const DATE_FORMATS: [&str; 5] = ["%B %d, %Y", "%b %d, %Y", "%d %B %Y", "%d %b %Y", "%Y/%m/%d"];
 
 /// The most that one `%` directive prints, with padding. Parsing the input is charged as one more.
-const DIRECTIVE_BYTES: usize = 256;
+pub(super) const DIRECTIVE_BYTES: usize = 256;
 
 pub(super) fn date(input: &FilterInput<'_>) -> FilterResult {
     let format = input.argument(0).to_text();
     input.budget.charge_each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
-    let zone = match input.argument(1) {
-        LiquidValue::Nil => TimeZone::UTC,
-        name => time::zone(&name.to_text()).ok_or_else(|| {
-            format!("unknown time zone `{}`: expected an IANA name such as `Europe/Berlin`", name.to_text())
-        })?,
-    };
+    let zone = named_zone(input)?.unwrap_or(TimeZone::UTC);
     let Some(instant) = instant(input, zone).filter(|_| !format.is_empty()) else { return Ok(input.value.clone()) };
     let text = strtime::format(&*format, &instant);
     text.map(LiquidValue::text).map_err(|error| format!("invalid date format `{format}`: {error}"))
 }
 
-fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<Zoned> {
+/// Returns the time zone in the second argument, if there is one.
+pub(super) fn named_zone(input: &FilterInput<'_>) -> Result<Option<TimeZone>, String> {
+    match input.argument(1) {
+        LiquidValue::Nil => Ok(None),
+        name => time::zone(&name.to_text()).map(Some).ok_or_else(|| {
+            format!("unknown time zone `{}`: expected an IANA name such as `Europe/Berlin`", name.to_text())
+        }),
+    }
+}
+
+pub(super) fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<Zoned> {
     let seconds = |seconds| Timestamp::from_second(seconds).ok();
     let text = match &input.value {
         LiquidValue::Number(number) => return Some(seconds(number.truncate())?.to_zoned(zone)),

@@ -7,7 +7,7 @@ use crate::number::LiquidNumber;
 use crate::value::LiquidValue;
 
 /// Currencies that are printed with a symbol. Others are printed with their code.
-const CURRENCY_SYMBOLS: [(&str, &str); 6] =
+pub(super) const CURRENCY_SYMBOLS: [(&str, &str); 6] =
     [("EUR", "€"), ("GBP", "£"), ("INR", "₹"), ("JPY", "¥"), ("KRW", "₩"), ("USD", "$")];
 
 /// Currencies without a smaller unit (ISO 4217).

@@ -196,8 +196,13 @@ fn only_email_previews_have_a_sender_and_need_a_subject() {
 
 fn with_provider_template(language: &str, parameters: &[&str]) -> TemplateContent {
     let parameters = parameters.iter().map(|text| (*text).to_owned()).collect();
-    let hosted =
-        Some(ProviderTemplateDocument { name: "shipped".to_owned(), language: language.to_owned(), parameters });
+    let hosted = Some(ProviderTemplateDocument {
+        name: "shipped".to_owned(),
+        language: language.to_owned(),
+        parameters,
+        image: None,
+        links: Vec::new(),
+    });
     TemplateContent { provider_template: hosted, ..texts("", "", "S", "T") }
 }
 

@@ -113,8 +113,14 @@ impl LiquidRenderer<'_, '_> {
             }
         }
         let is_first_literal = matches!(call.arguments.first(), Some(LiquidExpression::Literal(LiquidValue::Text(_))));
-        let input =
-            FilterInput { value, arguments, is_first_literal, now: self.roots.now.as_ref(), budget: &self.budget };
+        let input = FilterInput {
+            value,
+            arguments,
+            is_first_literal,
+            now: self.roots.now.as_ref(),
+            message: self.roots.values.get("message"),
+            budget: &self.budget,
+        };
         Ok(call.filter.run(input, self.is_html)?)
     }
 

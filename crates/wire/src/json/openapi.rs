@@ -94,10 +94,13 @@ impl Schemas {
                 let fields: Map<_, _> =
                     message.fields().map(|field| (field.name().to_owned(), self.field(&field))).collect();
                 let description = comment(&message.parent_file(), message.path());
-                self.0.insert(
-                    name.to_owned(),
-                    json!({"type": "object", "description": description, "properties": fields}),
-                );
+                let required: Vec<_> =
+                    fields.iter().filter(|(name, field)| is_required(name, field)).map(|(name, _)| name).collect();
+                let mut schema = json!({"type": "object", "description": description, "properties": fields});
+                if !required.is_empty() {
+                    schema["required"] = json!(required);
+                }
+                self.0.insert(name.to_owned(), schema);
                 reference(name)
             }
         }
@@ -134,6 +137,12 @@ impl Schemas {
     }
 }
 
+/// Whether a field's comment calls it required, without a condition. An API key can stand in for `by`.
+fn is_required(name: &str, field: &Value) -> bool {
+    let comment = field["description"].as_str().unwrap_or_default().replace('\n', " ");
+    name != "by" && ["Required.", "Required, so", "Required, and"].iter().any(|phrase| comment.contains(phrase))
+}
+
 fn reference(name: &str) -> Value {
     json!({"$ref": format!("#/components/schemas/{name}")})
 }
@@ -164,5 +173,13 @@ mod tests {
         assert!(!text.contains("\"description\":\"\""), "each message and field has its comment");
         let ingest = document["paths"]["/baton.v1.EventService/Ingest"]["post"]["description"].as_str().unwrap();
         assert!(ingest.ends_with(".\n\nRequires the ingest role."), "{ingest}");
+    }
+
+    #[test]
+    fn only_unconditional_fields_are_required() {
+        let schema = |method: &str| JsonMethod::at(&format!("/baton.v1.{method}")).unwrap().request_schema();
+        assert_eq!(schema("MessageService/Send")["required"], json!(["customer_id", "idempotency_key", "template"]));
+        assert_eq!(schema("MessageService/Drop")["required"], json!(["customer_id", "message_id"]));
+        assert_eq!(schema("EventService/Ingest")["$defs"]["baton.v1.Event"]["required"], json!(["message_id", "type"]));
     }
 }

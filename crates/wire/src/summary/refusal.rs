@@ -61,11 +61,14 @@ pub(super) fn why_not_entered(reason: &Reason, checks: &[CheckRecord]) -> String
             let what = if reason.code == ReasonCode::EntryWhere { "" } else { "an exit rule already matches" };
             with_rule_reason(what, rule)
         }
+        ReasonCode::MailLoop => format!("it could answer an autoresponder ({})", reason.detail),
         ReasonCode::ReentryNever => "a customer can enter it only once".to_owned(),
         ReasonCode::MinInterval => format!("too soon after the previous entry ({})", reason.detail),
         ReasonCode::Holdout => "the customer is in the hold-out group".to_owned(),
         ReasonCode::NotValid => "outside the journey's validity period".to_owned(),
-        ReasonCode::MissingKey | ReasonCode::ExclusiveGroup | ReasonCode::CustomerTooLarge => reason.detail.clone(),
+        ReasonCode::MissingKey | ReasonCode::TooOld | ReasonCode::ExclusiveGroup | ReasonCode::CustomerTooLarge => {
+            reason.detail.clone()
+        }
         _ => describe_reason(reason),
     };
     words.replace('`', "")

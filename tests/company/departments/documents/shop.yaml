@@ -33,7 +33,7 @@ events: [{customer: item.customer, event: Parcel Shipped, id: item.parcel}]
 kind: Journey
 id: receipt
 category: transactional
-entry: {event: Order Completed, key: event.properties.order_id}
+entry: {event: Order Completed}
 steps: [{id: send, message: {channel: email, template: note}}]
 ---
 {kind: Template, id: login-code, subject: Your code, text: '{{ message.journey }}: {{ context.code }}'}
@@ -57,3 +57,17 @@ steps:
   - {id: chat, message: {channel: chat, template: note}}
   - {id: webhook, message: {channel: webhook, template: note}}
   - {id: inbox, message: {channel: inbox, template: note}}
+---
+kind: Journey
+id: waiting-list
+category: service
+entry: {event: [Tea Wished, Tea Sold Out]}
+steps: [{id: join, list: {add: waiting, key: context.tea}}]
+---
+{kind: Template, id: back, subject: It is back, text: '{{ message.journey }}: {{ 8.5 | local_money: "EUR" }} on {{ now | local_date }}'}
+---
+kind: Journey
+id: back-in-stock
+category: transactional
+entry: {event: Tea Restocked}
+steps: [{id: send, message: {channel: email, template: back}}]

@@ -28,10 +28,11 @@ pub fn render_request(
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value))
     .collect();
-    if let Ok(Some(definitions)) = library.load(permit.version)
-        && let Some(journey) = definitions.journeys.get(&permit.journey)
-    {
-        message.extend(journey.message_fields(&permit.step, form_link));
+    if let Ok(Some(definitions)) = library.load(permit.version) {
+        message.extend(definitions.locale_fields(&permit.zone));
+        if let Some(journey) = definitions.journeys.get(&permit.journey) {
+            message.extend(journey.message_fields(&permit.step, form_link));
+        }
     }
     let mut customer_fields = permit.customer;
     customer_fields.entry("id".to_owned()).or_insert_with(|| string(customer.as_str()));

@@ -61,7 +61,8 @@ impl CustomerService {
                 let topic = if let SuppressionScope::Topic(topic) = &entry.scope { Some(topic) } else { None };
                 let is_known =
                     profile.subscription(topic).is_some_and(|stated| stated.value == Subscription::Unsubscribed);
-                if !is_known && (CustomerRecipient { id, profile }).subscribed_at(topic) <= Some(entry.at) {
+                if !is_known && (CustomerRecipient { id, profile }).subscribed_at(topic, channel.kind) <= Some(entry.at)
+                {
                     let newest = kept
                         .unsubscribed
                         .entry(topic.cloned().unwrap_or_else(|| channel.kind.all_topics()))

@@ -6,13 +6,12 @@ use std::collections::BTreeSet;
 
 use baton_control::suppression::{ListHasher, SuppressionList};
 use baton_customer::{Customer, HistoryInput, HistoryRow};
-use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
 use baton_model::json_line::ColumnValue::{Any, Bool, Text, Time};
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::send::{Category, OutboundMessage};
-use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
+use baton_model::taxonomy::{ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, PurposeId, SegmentId, TopicId};
 use baton_model::time::from_millis;
 use baton_ports::record_store::Records;
@@ -23,6 +22,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::rows::{RowPosition, RowWriter};
+use crate::customers::permissions::{NO_ADDRESS, permission, reported_channels};
 
 /// Makes the rows of one page.
 pub(super) struct StateReader<'a> {
@@ -103,13 +103,8 @@ impl StateReader<'_> {
         let pb::Customer { consents, subscriptions, .. } = baton_wire::profile::to_pb(profile);
         let stated =
             |all: &[pb::Statement]| all.iter().map(|one| (one.subject.clone(), one.value.clone())).collect::<Value>();
-        let channels = self.taxonomy.channels.values().filter(|channel| channel.id.as_str() != CALL_CHANNEL);
-        let stand_in = channels
-            .clone()
-            .all(|channel| channel.kind != ChannelKind::Email)
-            .then(|| Channel::placeholder(ChannelKind::Email));
         let mut rows = Vec::new();
-        for channel in channels.chain(&stand_in) {
+        for channel in &reported_channels(profile, self.taxonomy) {
             let address = channel.address(profile).filter(|_| !customer.is_alias());
             if address.is_none() && channel.kind != ChannelKind::Email {
                 continue;
@@ -122,25 +117,22 @@ impl StateReader<'_> {
                 person: Some(CustomerRecipient { id: customer.id(), profile }),
                 suppressions: &listed,
             };
-            let refusal = |contact: &ContactIntent| match address {
+            let permitted = permission(recipient, self.taxonomy);
+            let marketing = ContactIntent { category: Category::Marketing, purpose: None, topic: None };
+            let of_marketing = match address {
                 Some(_) => {
-                    may_contact(contact, recipient, self.taxonomy, &mut Vec::new()).err().map(|reason| reason.detail)
+                    may_contact(&marketing, recipient, self.taxonomy, &mut Vec::new()).err().map(|reason| reason.detail)
                 }
-                None => Some("the customer has no address".to_owned()),
+                None => Some(NO_ADDRESS.to_owned()),
             };
-            let topics = self.taxonomy.topics.values().filter(|topic| {
-                (topic.channels.is_empty() || topic.channels.contains(&channel.id))
-                    && refusal(&ContactIntent::marketing_for(topic.id.clone())).is_none()
-            });
-            let of_marketing = refusal(&ContactIntent { category: Category::Marketing, purpose: None, topic: None });
             rows.push(json!({
                 "channel": channel.id.as_str(),
                 "channel_type": channel.kind.name(),
                 "address": address.as_deref().filter(|_| channel.address_trait().is_some()).unwrap_or_default(),
-                "transactional": refusal(&ContactIntent::TRANSACTIONAL).is_none(),
+                "transactional": permitted.transactional,
                 "marketing": of_marketing.is_none(),
                 "reason": of_marketing.unwrap_or_default(),
-                "topics": topics.map(|topic| topic.id.as_str()).collect::<Value>(),
+                "topics": permitted.topics,
                 "consents": stated(&consents),
                 "subscriptions": stated(&subscriptions),
                 "paused": profile.pause.is_some(),

@@ -24,7 +24,7 @@ use crate::customers::CustomerService;
 
 impl CustomerService {
     /// Sends a call to the leader of that id's shard.
-    pub(super) async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, RpcError> {
+    pub(in crate::customers) async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, RpcError> {
         let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
         let here = |request, _| self.handle_merge_call(request);
         let there = method!(PeerServiceClient::merge);
@@ -39,7 +39,7 @@ impl CustomerService {
             MergeCall::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
             MergeCall::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
             MergeCall::OptOuts => self.events.opt_outs_here(id).await?,
-            MergeCall::Repair(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
+            MergeCall::Step(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
                 Ok(_) | Err(QueryError::Merged { .. }) => MergeReply::Done,
                 Err(error) => return Err(error.into()),
             },

@@ -77,10 +77,12 @@ impl CustomerService {
             CrossCustomerTask::Seal(claim) => {
                 vec![MergeStep::Seal { into: other, claim, is_forced: true }, MergeStep::Confirm]
             }
-            CrossCustomerTask::Merge(_) | CrossCustomerTask::Forget { .. } => Vec::new(),
+            CrossCustomerTask::Merge(_)
+            | CrossCustomerTask::Forget { .. }
+            | CrossCustomerTask::LinkSubscribers { .. } => Vec::new(),
         };
         for step in steps {
-            self.call(&customer, &MergeCall::Repair(step)).await?;
+            self.call(&customer, &MergeCall::Step(step)).await?;
         }
         Ok(())
     }

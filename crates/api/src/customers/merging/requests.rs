@@ -1,10 +1,13 @@
 //! Carries out the requests of the shards that this node leads, and reports how merges end.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use baton_actors::MergeWork;
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, CustomerCommand, explain_merge_refusal};
 use baton_jobs::rebuilds::copy_tombstone;
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::EventWarning;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -18,15 +21,22 @@ use tokio::sync::mpsc::Receiver;
 use tonic::Status;
 
 use crate::customers::CustomerService;
+use crate::customers::addresses::AddressHolders;
+use crate::customers::subscribers::narrow_to_subscriber;
 use crate::events::warnings::EventWarnings;
+use crate::internal_client::batcher::LookupBatcher;
 
 /// A request that still fails after this long is shown in `baton cluster health`.
 const REPORTED_AFTER: SignedDuration = SignedDuration::from_mins(10);
+
+/// How long a lookup of subscribers waits, so that those of many new customers collect behind it.
+const LOOKUP_DELAY: Duration = Duration::from_millis(20);
 
 pub(crate) struct Merger {
     pub(crate) service: CustomerService,
     pub(crate) warnings: Arc<EventWarnings>,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) addresses: LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, String>>,
 }
 
 impl Merger {
@@ -49,6 +59,12 @@ impl Merger {
     }
 
     async fn execute(&self, request: &CrossCustomerRequest) -> Result<(), RpcError> {
+        if let CrossCustomerTask::LinkSubscribers { emails, phone, .. } = &request.task {
+            let emails = emails.iter().map(|email| LookupAddress::new(AddressKind::Email, email));
+            let phone = phone.iter().map(|phone| LookupAddress::new(AddressKind::Phone, phone));
+            let holders = self.find(emails.chain(phone).flatten().collect()).await?;
+            return self.service.link_subscribers(&request.customer, &holders).await;
+        }
         let CustomerService { customers, list, .. } = &self.service;
         if matches!(&request.task, CrossCustomerTask::Forget { tombstone, .. } if tombstone.expiry.is_none()) {
             // Otherwise an archive could have the erasure of the alias without that of its primary.
@@ -56,6 +72,21 @@ impl Merger {
         }
         let decide = |step| customers.command(request.customer.clone(), CustomerCommand::Merge(Box::new(step)));
         merges::run_request(request, |call| self.call_other(request, call), decide).await
+    }
+
+    async fn find(&self, addresses: Vec<LookupAddress>) -> Result<Vec<AddressHolders>, ClusterError> {
+        let fetch = |all: Vec<LookupAddress>| {
+            Box::pin(async move {
+                tokio::time::sleep(LOOKUP_DELAY).await;
+                Ok(all.clone().into_iter().zip(self.service.find_all(all).await?).collect())
+            })
+        };
+        let found = self.addresses.get(addresses.clone(), fetch).await;
+        let found = (*found).as_ref().map_err(ClusterError::unavailable)?;
+        Ok(addresses
+            .iter()
+            .filter_map(|address| Some(narrow_to_subscriber(address, found.get(address)?.clone())))
+            .collect())
     }
 
     /// Calls the other customer's shard. If the reply has their state, hands their push tokens over to the primary.
@@ -87,7 +118,11 @@ impl Merger {
         );
         if self.service.clock.now().duration_since(request.since()) >= REPORTED_AFTER {
             let is_erased = matches!(request.task, CrossCustomerTask::Forget { .. });
-            let what = if is_erased { "the erasure of an alias" } else { "a merge" };
+            let what = match request.task {
+                CrossCustomerTask::Forget { .. } => "the erasure of an alias",
+                CrossCustomerTask::LinkSubscribers { .. } => "the update of a subscriber with the same address",
+                _ => "a merge",
+            };
             let warning =
                 EventWarning::new("merge_delayed", "anonymous_id", format!("{what} is delayed: {}", status.message()));
             self.warnings.record_without_metric(&warning, Some(&request.customer).filter(|_| !is_erased));

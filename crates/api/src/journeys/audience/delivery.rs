@@ -11,6 +11,7 @@ use baton_delivery::links::MessageLinks;
 use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::reason::{Reason, ReasonCode};
@@ -20,7 +21,7 @@ use baton_ports::channel::{RenderRequest, RenderedMessage};
 use baton_ports::errors::QueryError;
 use baton_ports::items::ItemsError;
 use baton_ports::record_store::Records;
-use baton_storage::records::{CustomerScan, ScanDetail};
+use baton_storage::records::{CustomerScan, ScanDetail, load_customer};
 use baton_templates::TemplateSet;
 use baton_worker::customers::EnvironmentSnapshot;
 use futures::future::join_all;
@@ -35,6 +36,13 @@ const MESSAGES_MAX: usize = 128;
 
 /// The same for messages with items, which may each be a request to a service.
 const LOOKUPS_MAX: usize = 16;
+
+/// The customers of a shard for whom delivery is simulated.
+pub(super) enum ForecastScope {
+    /// As many as fit into a page, after this one.
+    After(Option<CustomerId>),
+    Only(Vec<CustomerId>),
+}
 
 /// A customer whose message has reached an attempt.
 struct PendingAttempt {
@@ -57,7 +65,7 @@ impl JourneyService {
     pub(super) async fn forecast(
         &self,
         shard: ShardId,
-        after: Option<CustomerId>,
+        scope: ForecastScope,
         mut snapshot: EnvironmentSnapshot,
         journey: Arc<Journey>,
         step: Option<StepId>,
@@ -77,18 +85,30 @@ impl JourneyService {
         let scan_shard = move |records: &dyn Records| {
             let is_late = page_budget(clock);
             let is_full = Cell::new(false);
-            let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::History)
-                .with_budget(|| is_full.get() || is_late());
             let mut pending = Vec::new();
-            for customer in &mut scan {
+            let mut begin = |customer| {
                 let forecast =
-                    CustomerForecast::new(customer?, &sender.journey, step.as_ref(), &sender.snapshot.environment());
+                    CustomerForecast::new(customer, &sender.journey, step.as_ref(), &sender.snapshot.environment());
                 if let Some(next) = sender.advance(forecast, None, BTreeSet::new()) {
                     is_full.set(pending.len() + 1 >= if next.attempt.lacks_items { LOOKUPS_MAX } else { MESSAGES_MAX });
                     pending.push(next);
                 }
+            };
+            match scope {
+                ForecastScope::After(after) => {
+                    let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::History)
+                        .with_budget(|| is_full.get() || is_late());
+                    for customer in &mut scan {
+                        begin(customer?);
+                    }
+                    sender.page.after = scan.into_cursor();
+                }
+                ForecastScope::Only(ids) => {
+                    for id in ids {
+                        load_customer(records, &id)?.into_iter().for_each(&mut begin);
+                    }
+                }
             }
-            sender.page.after = scan.into_cursor();
             Ok((sender, pending))
         };
         let (mut sender, mut pending) = self.customers.served(shard)?.scan(scan_shard).await?;
@@ -213,6 +233,11 @@ impl SimulatedSender {
                 BudgetDemand::new(charge.budget, attempt.at..self.journey.max_defer.after(since, zone), zone)
             });
             demand.cost = demand.cost.plus(charge.cost).plus(channel.cost.times(extra_parts));
+        }
+        if attempt.is_to_customer() && !forecast.is_at_other_message() {
+            let kind = AddressKind::ALL.into_iter().find(|kind| channel.address_trait() == Some(kind.name()));
+            let address = kind.and_then(|kind| LookupAddress::from_traits(kind, &customer.sections().profile.traits));
+            self.page.recipients.extend(address.map(|address| (customer.id().clone(), address)));
         }
         AttemptOutcome::Accepted
     }

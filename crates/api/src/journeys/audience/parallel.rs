@@ -53,6 +53,7 @@ impl JourneyService {
                 page.kept_out,
                 page.missing_values,
                 page.charges,
+                page.duplicate_addresses,
             ]) {
                 add_counts(counts, more);
             }

@@ -35,9 +35,13 @@ impl TryPayloadArgs {
         let form = ("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         let headers: BTreeMap<_, _> = [form].into_iter().chain(self.headers).collect();
         let news = recipe.parse_webhook_unverified(&headers, body.trim_ascii_end());
-        let WebhookReport { reports, replies, ignored, without_sender, subscribe_url } =
-            news.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), ""))?;
-        let reports: Vec<Value> = reports.iter().map(report).collect();
+        let news = news.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), ""))?;
+        let ignored = news.ignored();
+        let without_sender = news.without_sender();
+        let WebhookReport { reports, email_reports, replies, subscribe_url, .. } = news;
+        let by_email = email_reports.iter().flat_map(|report| &report.recipients);
+        let by_email = by_email.map(|status| json!({"recipients": status.addresses, "detail": status.detail}));
+        let reports: Vec<Value> = reports.iter().map(report).chain(by_email).collect();
         let replies: Vec<Value> = replies.iter().map(reply).collect();
         let warnings = recipe.warnings();
 
@@ -77,6 +81,7 @@ fn reply(reply: &InboundReply) -> Value {
         "from": reply.from.as_str(),
         "text": reply.text,
         "subject": reply.subject,
+        "attachments": reply.attachments,
         "at": reply.at.map(|at| at.to_string()),
         "keyword": reply.keyword.map(ReplyKeyword::name),
         "confirmed": reply.is_confirmed,

@@ -28,7 +28,7 @@ fn by_letter(customer: &str) -> Address {
 fn response(letters: &str) -> IngestCallOutcome {
     let result = |letter| match letter {
         'a' => Answered::Accepted(pb::Accepted::default()),
-        'd' => Answered::Duplicate(pb::Duplicate {}),
+        'd' => Answered::Duplicate(pb::Duplicate::default()),
         'x' => Answered::Rejected(pb::Rejected::default()),
         'r' => Answered::Retry(pb::Retry { reason: "no_leader".to_owned(), after: None }),
         'u' => Answered::Unknown(pb::Unknown {}),

@@ -66,7 +66,7 @@ impl EventService for FakeNode {
                 held_back.insert(event.customer_id.clone());
                 retry("no_leader")
             } else if state.accepted.iter().any(|taken| taken.message_id == event.message_id) {
-                Answered::Duplicate(pb::Duplicate {})
+                Answered::Duplicate(pb::Duplicate::default())
             } else {
                 state.accepted.push(event);
                 Answered::Accepted(pb::Accepted::default())

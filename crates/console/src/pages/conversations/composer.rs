@@ -10,6 +10,9 @@ use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::text::count_with_noun;
 
+/// Separates the channel from an unverified address in the field `channel`. Neither can contain it.
+pub(super) const ROUTE_SEPARATOR: char = '\t';
+
 pub(super) fn buttons(
     context: PageContext<'_>,
     thread: &pb::Thread,
@@ -50,6 +53,10 @@ pub(super) fn form(
             select name="channel" aria-label="Channel" {
                 @for route in thread.routes.iter().filter(|route| route.refusal.is_empty()) {
                     option value=(route.channel) selected[route.channel == typed("channel")] { "By " (route.channel) " to " (route.address) }
+                }
+                @for route in thread.unverified_routes.iter().filter(|route| route.refusal.is_empty()) {
+                    @let value = format!("{}{ROUTE_SEPARATOR}{}", route.channel, route.address);
+                    option value=(value) selected[value == typed("channel")] { "By " (route.channel) " to " (route.address) " (unverified)" }
                 }
             }
             @for route in &thread.routes {

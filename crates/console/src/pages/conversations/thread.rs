@@ -84,9 +84,15 @@ fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation,
         li data-type=(kind) {
             small {
                 @match kind {
+                    "received" if !entry.unverified_address.is_empty() => {
+                        bdi { (entry.unverified_address) } " " span.pill.wait { "unverified" } " · " (entry.channel_type)
+                    },
                     "received" => { bdi { (name(conversation)) } " · " (entry.channel_type) @if entry.automatic { " · automatic" } },
                     "sent" => { (journey) " · " (entry.channel_type) },
-                    "reply" => { (author) " · " (entry.channel_type) },
+                    "reply" => {
+                        (author) " · " (entry.channel_type)
+                        @if !entry.unverified_address.is_empty() { " to " bdi { (entry.unverified_address) } }
+                    },
                     "note" => { (author) " · note for the team" },
                     "handed_over" => { (journey) " handed this over to " b { bdi { (entry.text) } } },
                     "taken" => { (author) " took this over" },
@@ -98,7 +104,11 @@ fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation,
                 div.bubble {
                     @if !entry.subject.is_empty() { p dir="auto" { b { (entry.subject) } } }
                     p dir="auto" { (entry.text) }
-                    @if kind == "received" && entry.text.is_empty() { small { "No text has arrived, perhaps only an attachment." } }
+                    @for file in &entry.attachments { p { small { "Attachment, not stored: " bdi { (file) } } } }
+                    @if kind == "received" && entry.text.is_empty() && entry.attachments.is_empty() { small { "No text has arrived." } }
+                    @if kind == "received" && !entry.unverified_address.is_empty() {
+                        p { small { "This is not the customer's address. They may have forwarded our email to someone else." } }
+                    }
                     @if !entry.full_text.is_empty() {
                         details id={ "quoted-" (index) } { summary { "Show quoted text" } p dir="auto" { (entry.full_text) } }
                     }
@@ -121,7 +131,7 @@ fn customer_summary(
     let events = timeline.iter().filter_map(|entry| Some((entry.time, entry.event.as_ref()?)));
     let events = events.filter(|(_, event)| {
         event.r#type() == pb::EventType::Track
-            && event.name != baton_model::event::MESSAGE_RECEIVED
+            && !event.name.ends_with(baton_model::event::MESSAGE_RECEIVED)
             && !event.name.starts_with("Conversation ")
     });
     html! {

@@ -17,7 +17,7 @@ use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::message_status;
 use crate::components::scan::customer_link;
-use crate::components::text::object;
+use crate::components::text::{object, prose};
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::pages::customers::find_exact;
@@ -152,6 +152,15 @@ fn shared_address(visitor: &ConsoleVisitor, form: &PageUrl, others: &[String]) -
         (PageContext { visitor, page: &back }.form(FormAction::CorrectAddress, &fields, &buttons))
     } };
     ConsolePage::new(NavSection::Customers, "Another customer has this address", body)
+}
+
+/// Renders the result of an erasure that has left other customers with the same address.
+pub(crate) fn remaining_after_erasure(others: &[String]) -> ConsolePage {
+    let body = html! { section.sheet.fields {
+        p { "These customers have the same address, and remain. Erase them too if they are the same person." }
+        ul.plain { @for other in others { li { (customer_link(other, "")) } } }
+    } };
+    ConsolePage::new(NavSection::Customers, "The customer was erased", body)
 }
 
 /// The messages that did not arrive and were not sent again, newest first.
@@ -294,12 +303,12 @@ impl ContactPage<'_> {
     fn subscriptions(&self, topics: &[Value]) -> Markup {
         let final_word = html! { p.hint { "Only the customer can undo this." } };
         let everything = html! { p.hint { "This covers every channel, and future topics too. Receipts are still sent." } (final_word) };
-        let row = |what, id: &str, name: &str, state: &str, stated: Option<&pb::Statement>| {
-            let is_on = matches!(state, "subscribed" | "granted");
+        let row = |what, id: &str, name: &str, state: &str, details: &Markup| {
+            let is_on = !matches!(state, "unsubscribed" | "denied");
             html! { div.record {
                 div {
-                    p { b { bdi { (name) } } " " span.pill.good[is_on] { (state) } }
-                    p.hint { @if let Some(stated) = stated { (self.clock.full(stated.time)) " " bdi { (stated.source) } } @else { "By default" } }
+                    p { b { bdi { (name) } } " " span.pill.good[matches!(state, "subscribed" | "granted")] { (state) } }
+                    (details)
                 }
                 @if is_on {
                     (self.action_form(
@@ -323,10 +332,9 @@ impl ContactPage<'_> {
             }
             @if topics.is_empty() && self.customer.consents.is_empty() { p.soft { "There are no topics, and no consent is recorded." } }
             @for topic in topics {
-                @let [id, default] = ["id", "default"].map(|field| topic[field].as_str().unwrap_or_default());
-                @let applying = self.customer.subscriptions.iter().filter(|stated| stated.subject == id || stated.subject == ALL_TOPICS);
-                @let stated = applying.max_by_key(|stated| (stated.time.map(|at| (at.seconds, at.nanos)), stated.value == "unsubscribed"));
-                (row("topic", id, topic["name"].as_str().unwrap_or(id), stated.map_or(default, |stated| &stated.value), stated))
+                @let id = topic["id"].as_str().unwrap_or_default();
+                @let (state, details) = self.topic_state(id);
+                (row("topic", id, topic["name"].as_str().unwrap_or(id), state, &details))
             }
             @for consent in &self.customer.consents {
                 (row(
@@ -334,10 +342,40 @@ impl ContactPage<'_> {
                     &consent.subject,
                     &format!("Consent to {}", consent.subject),
                     &consent.value,
-                    Some(consent),
+                    &self.origin(consent),
                 ))
             }
         } }
+    }
+
+    fn origin(&self, stated: &pb::Statement) -> Markup {
+        html! { p.hint { (self.clock.full(stated.time)) " " bdi { (stated.source) } } }
+    }
+
+    /// Whether the topic's messages reach the customer, with the statement or the refusals behind that.
+    fn topic_state(&self, id: &str) -> (&'static str, Markup) {
+        let permissions = &self.customer.permissions;
+        let is_permitted = permissions.iter().any(|permission| permission.topics.iter().any(|topic| topic == id));
+        let refusals: Vec<_> = permissions
+            .iter()
+            .filter_map(|it| Some((&it.channel, it.refused_topics.iter().find(|refused| refused.topic == id)?)))
+            .filter(|(_, refused)| !is_permitted || refused.reason != "unreachable")
+            .collect();
+        let state = match (is_permitted, refusals.is_empty()) {
+            (true, true) => "subscribed",
+            (true, false) => "only on some channels",
+            (false, false) if refusals.iter().all(|(_, refused)| refused.reason == "unsubscribed") => "unsubscribed",
+            (false, _) => "unreachable",
+        };
+        let stated = [id, ALL_TOPICS].into_iter().find_map(|subject| {
+            self.customer.subscriptions.iter().find(|stated| stated.subject == subject && stated.value == state)
+        });
+        let details = html! {
+            @if let Some(stated) = stated { (self.origin(stated)) }
+            @else if state == "subscribed" { p.hint { "By default" } }
+            @else { @for (channel, refused) in refusals { p.hint { bdi { (channel) } ": " (prose(&refused.detail)) } } }
+        };
+        (state, details)
     }
 
     fn identity(&self) -> Markup {

@@ -22,6 +22,16 @@ const ENCODINGS: [(&str, &str); 5] = [
     ("shift_jis", "Japanese (Shift JIS)"),
 ];
 const DATES: [(&str, &str); 3] = [("", "Detect"), ("dmy", "Day first"), ("mdy", "Month first")];
+const TAGS: [(&str, &str); 2] = [("", "Keep, and add the file’s"), ("replace", "Replace with the file’s")];
+const TYPES: [(&str, &str); 7] = [
+    ("number", "a number"),
+    ("number-point", "a number with a decimal point"),
+    ("number-comma", "a number with a decimal comma"),
+    ("date", "a date"),
+    ("date-dmy", "a date, day first"),
+    ("date-mdy", "a date, month first"),
+    ("bool", "yes or no"),
+];
 const PERMISSIONS: [(ContactStatus, &str, &str); 3] = [
     (
         ContactStatus::Subscribed,
@@ -67,7 +77,7 @@ pub(super) fn page(visitor: &ConsoleVisitor, form: &PageUrl, content: &Markup) -
         html! { p.soft { (NOT_ALLOWED) } }
     };
     ConsolePage::new(NavSection::Customers, "Import", body)
-        .subtitle("From Mailchimp, Klaviyo, Brevo, listmonk or a spreadsheet. Include those who have unsubscribed.")
+        .subtitle("From another product’s export, or a spreadsheet. Include those who have unsubscribed.")
 }
 
 pub(super) fn choices(
@@ -93,6 +103,10 @@ pub(super) fn choices(
                             bdi.excerpt { (column.examples[..column.examples.len().min(3)].join(" · ")) }
                             (field(column, form))
                         }
+                        (question(column))
+                    }
+                    @if import.has(&ContactField::Tags) {
+                        label { "Tags of known customers" select name="tags" { (options(form.get("tags"), TAGS)) } }
                     }
                     div.row { @for (value, status) in &import.values {
                         label {
@@ -119,7 +133,11 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
     html! {
         section.sheet.fields {
             h2 { (if is_dry_run { "After the import" } else { "The import is complete" }) }
-            p { b.large { (number(report.rows(RowOutcome::Subscribed))) } " " span.soft { "can get your newsletter" } }
+            @if report.rows(RowOutcome::Subscribed) > 0 {
+                p { b.large { (number(report.rows(RowOutcome::Subscribed))) } " " span.soft { "can get your newsletter" } }
+            } @else {
+                p.soft { "This import subscribes no one." }
+            }
             div {
                 p.count { span { "Rows" } b.num { (number(import.rows)) } }
                 @for (outcome, _, label) in RowOutcome::ALL { @if let Some(rows) = examples.get(&outcome) {
@@ -159,6 +177,13 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
                     "Lifted in Baton, and not recorded again: " (count_with_noun(report.lifts_kept, "opt-out")) "."
                 }
             }
+            @if report.tags_removed > 0 {
+                p.finding.wait { "Replacing removes " (count_with_noun(report.tags_removed, "tag")) " from known customers." }
+            }
+            @if !is_dry_run {
+                @for column in import.columns() { (question(column)) }
+                p.hint { "An operator can undo its consent and opt-outs by its name, " code { bdi { (import.name) } } "." }
+            }
             @for note in import.notes() { p.finding.wait { (note) } }
         }
     }
@@ -194,9 +219,15 @@ fn permission(form: &PageUrl, documents: &[pb::Definition]) -> Markup {
     }
 }
 
+fn question(column: &ContactColumn) -> Markup {
+    html! { @if let Some(question) = column.question {
+        p.finding.wait { "The column “" bdi { (column.name) } "” " (question.explanation()) "." }
+    } }
+}
+
 fn field(column: &ContactColumn, form: &PageUrl) -> Markup {
     let name = input_name("column", &column.name);
-    let suggested = column.field.to_string();
+    let mut suggested = column.field.to_string();
     let own = ContactField::trait_for(&column.name);
     let mut all: Vec<_> =
         ContactField::NAMED.iter().map(|(_, name, label)| ((*name).to_owned(), (*label).to_owned())).collect();
@@ -208,10 +239,15 @@ fn field(column: &ContactColumn, form: &PageUrl) -> Markup {
         }
     }
     if let ContactField::Trait(name) = &own {
-        all.extend(
-            [("number", "a number"), ("date", "a date"), ("bool", "yes or no")]
-                .map(|(reading, label)| (format!("{own}:{reading}"), format!("Trait “{name}”, as {label}"))),
-        );
+        all.extend(TYPES.map(|(reading, label)| (format!("{own}:{reading}"), format!("Trait “{name}”, as {label}"))));
+    }
+    // The form sends every choice back, so an open question and an inferred type need one that decides nothing.
+    if column.question.is_some() || column.type_name().is_some() {
+        let name = std::mem::take(&mut suggested).replacen("traits.", "", 1);
+        let label = column
+            .type_name()
+            .map_or_else(|| "Choose…".to_owned(), |kind| format!("Trait “{name}”, detected as a {kind}"));
+        all.insert(0, (String::new(), label));
     }
     let chosen = Some(form.get(&name)).filter(|chosen| !chosen.is_empty()).unwrap_or(&suggested);
     let all = all.iter().map(|(value, label)| (value.as_str(), label.as_str()));

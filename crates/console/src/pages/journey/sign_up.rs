@@ -1,5 +1,6 @@
 //! Where the sign-up form of a journey is, and how to embed it.
 
+use baton_model::form_link::SIGN_UP_HONEYPOT;
 use baton_ports::public_paths::SIGN_UP;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
@@ -21,7 +22,12 @@ pub(super) async fn links(api: &ConsoleApi, journey: &pb::Journey) -> Option<Mar
         api.messages().list_providers(pb::ListProvidersRequest::default()).await.ok()?.into_inner().public_url;
     let url = format!("{public_url}{SIGN_UP}{}", confirm["topic"].as_str()?);
     let embedded = html! {
-        form method="post" action=(url) { label { "Email address " input type="email" name="email" required; } " " button { "Subscribe" } }
+        form method="post" action=(url) {
+            @if confirm["ask_name"] == true { label { "First name " input name="first_name"; } " " }
+            label { "Email address " input type="email" name="email" required; } " "
+            input name=(SIGN_UP_HONEYPOT) hidden autocomplete="off";
+            button { "Subscribe" }
+        }
     };
     Some(html! {
         section #sign-up.sheet.fields {

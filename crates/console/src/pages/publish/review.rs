@@ -67,11 +67,11 @@ pub(super) async fn render(api: &ConsoleApi, draft: &YamlDraft) -> Result<Markup
     Ok(html! {
         p.note.good role="status" { "No errors. " (count_with_noun(changes.len() as u64, "document")) " would be published." }
         @for warning in &warnings { p.note.wait { (prose(warning)) } }
-        @for (title, sample) in samples.iter().filter(|(_, sample)| !sample.missing_values.is_empty()) {
+        @for (title, sample) in samples.iter().filter(|(_, sample)| !sample.missing_values.is_empty() || !sample.duplicate_addresses.is_empty()) {
             section.sheet {
-                h2 { "Missing values in " bdi { (title) } }
+                h2 { (if sample.missing_values.is_empty() { "Shared addresses in " } else { "Missing values in " }) bdi { (title) } }
                 p.hint { "From a sample of " (count_with_noun(sample.sample.unwrap_or_default().customers, "customer")) "." }
-                (audience::missing_values(sample, number))
+                (audience::warnings(sample, number))
             }
         }
         @for one in overtaken { (one) }

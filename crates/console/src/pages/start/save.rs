@@ -3,6 +3,7 @@
 use baton_journey::text::edit;
 use baton_journey::text::path::DocumentPath;
 use baton_wire::document_faults;
+use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
 use serde_json::json;
@@ -39,6 +40,7 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(),
             value => text = edit::set(&text, &path, &value.into())?,
         }
     }
+    let is_first_list = kind == "Topic" && api.ids("Topic").await?.is_empty();
     let mut files = vec![file(kind, id, text)];
     if kind == "Topic" {
         files.extend(missing_list_documents(api).await?);
@@ -55,6 +57,12 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(),
             Status::invalid_argument(format!("Check the {}: {}", fault.path.replace('_', " "), fault.message))
         })
     })?;
+    if is_first_list {
+        let merge_subscribers = Some("on".to_owned());
+        let request = admin::SetSettingsRequest { merge_subscribers, by: visitor.name.clone(), ..Default::default() };
+        // Only an administrator may change it. Until one has, the page and the cluster's health say that it is off.
+        let _ = api.cluster().set_settings(request).await;
+    }
     Ok(())
 }
 

@@ -39,6 +39,7 @@ impl TopologyUpdate {
             visitor_days,
             silent_days,
             merge,
+            merge_subscribers,
             merge_blocked_ids,
         } = change;
         let settings = ClusterConfig {
@@ -74,9 +75,10 @@ impl TopologyUpdate {
             };
             self.writes.push(expiry::settings_write(self.topology.retention));
         }
-        if merge.is_some() || merge_blocked_ids.is_some() {
+        if merge.is_some() || merge_subscribers.is_some() || merge_blocked_ids.is_some() {
             let current = &mut self.topology.merge;
             current.mode = merge.unwrap_or(current.mode);
+            current.subscribers = merge_subscribers.unwrap_or(current.subscribers);
             current.was_never_off &= current.mode != MergeMode::Off;
             current.blocked_ids = merge_blocked_ids.unwrap_or_else(|| current.blocked_ids.clone());
             self.writes.push(merges::settings_write(current));

@@ -40,6 +40,9 @@ pub struct ClusterSettingsArgs {
     /// Whether `identify` and `alias` events merge visitors into known customers
     #[arg(long, value_name = "MODE", value_parser = ["on", "off", "paused"])]
     merge: Option<String>,
+    /// Whether a subscriber is merged into the account that claims their address
+    #[arg(long, value_name = "MODE", value_parser = ["on", "off"])]
+    merge_subscribers: Option<String>,
     /// Comma-separated IDs that are never merged, such as those of test accounts; replaces the current list
     #[arg(long, value_name = "IDS")]
     merge_blocked_ids: Option<String>,
@@ -60,6 +63,7 @@ impl ClusterSettingsArgs {
             visitor_days,
             silent_days,
             merge,
+            merge_subscribers,
             merge_blocked_ids,
             by,
         } = self;
@@ -74,6 +78,7 @@ impl ClusterSettingsArgs {
             visitor_days,
             silent_days,
             merge,
+            merge_subscribers,
             merge_blocked_ids,
         };
         let client = connection.client();
@@ -104,6 +109,7 @@ fn text(settings: &admin::Settings) -> String {
         ("history_days", (settings.history_retention_ms / DAY_MS).to_string()),
         ("merge", if settings.merge.is_empty() { "off" } else { &settings.merge }.to_owned()),
         ("merge_blocked_ids", settings.merge_blocked_ids.join(",")),
+        ("merge_subscribers", if settings.merge_subscribers == "on" { "on" } else { "off" }.to_owned()),
         ("records_days", (settings.records_retention_ms / DAY_MS).to_string()),
         ("shard_count", settings.shard_count.to_string()),
         ("silent_days", days_or_off(settings.silent_retention_ms)),

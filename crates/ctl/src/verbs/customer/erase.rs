@@ -82,8 +82,18 @@ impl CustomerEraseArgs {
                 format!("nothing is stored for {customer}; events for this ID are rejected since {since}")
             }
         };
-        let lines: Vec<_> = [text].into_iter().chain(visitor).collect();
+        let lines: Vec<_> = [text].into_iter().chain(visitor).chain(self.others(&response)).collect();
         Ok(CommandOutput::new(json::from_pb(&response), lines.join("\n")))
+    }
+
+    /// A line for each other customer with the same address.
+    fn others(&self, response: &pb::EraseCustomerResponse) -> Vec<String> {
+        let verb = if self.dry_run { "would also erase" } else { "also erased" };
+        let erased = response.erased_subscribers.iter().map(|id| format!("{verb} the subscriber {id}"));
+        let remaining = response.remaining_customers.iter().map(|id| {
+            format!("warning: the customer {id} has the same address, and remains: erase them too if they are the same person")
+        });
+        erased.chain(remaining).collect()
     }
 
     /// Erases an id. If it is unknown but a visitor has it as their anonymous id, also returns a hint about that
@@ -107,6 +117,7 @@ impl CustomerEraseArgs {
         let mut details = Vec::new();
         for some in candidates.chunks(ADDRESSES_PER_LOOKUP) {
             let request = pb::FindCustomersRequest {
+                skip_unverified: false,
                 workspace: 0,
                 include_former: false,
                 addresses: some.iter().map(|(_, address)| address.clone()).collect(),
@@ -162,6 +173,9 @@ impl CustomerEraseArgs {
         while let Some((response, visitor)) = responses.try_next().await? {
             visitors.extend(visitor);
             found += usize::from(response.found);
+            sum.erased_subscribers.extend(response.erased_subscribers);
+            sum.remaining_customers
+                .extend(response.remaining_customers.into_iter().filter(|id| !ids.contains(id.as_str())));
             sum.events += response.events;
             sum.enrolments += response.enrolments;
             sum.pending_messages += response.pending_messages;
@@ -176,10 +190,18 @@ impl CustomerEraseArgs {
                 .then(|| format!("nothing is stored for {} (unknown, or already erased)", counted(absent, "ID"))),
         );
         lines.extend(visitors);
-        let value = json!({
+        lines.extend(self.others(&sum));
+        let mut value = json!({
             "found": found, "not_found": absent, "events": sum.events, "enrolments": sum.enrolments,
             "pending_messages": sum.pending_messages,
         });
+        for (name, ids) in
+            [("erased_subscribers", sum.erased_subscribers), ("remaining_customers", sum.remaining_customers)]
+        {
+            if !ids.is_empty() {
+                value[name] = ids.into();
+            }
+        }
         Ok(CommandOutput::new(value, lines.join("\n")))
     }
 

@@ -17,6 +17,7 @@ impl CustomerFindArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let address = if self.address.contains('@') { Address::Email } else { Address::Phone }(self.address.clone());
         let request = pb::FindCustomersRequest {
+            skip_unverified: false,
             workspace: 0,
             include_former: false,
             addresses: vec![pb::Address { address: Some(address) }],

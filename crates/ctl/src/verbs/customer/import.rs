@@ -4,8 +4,8 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use baton_files::contacts::{
-    ContactField, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome,
-    SkippedRows, SourceRow,
+    ColumnQuestion, ContactColumn, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits,
+    PermissionHint, RowOutcome, SkippedRows, SourceRow,
 };
 use baton_files::{ColumnMapping, FileOptions, ImportOpenError, InputFile};
 use baton_model::plural::counted;
@@ -49,6 +49,9 @@ pub struct ImportContactsArgs {
     /// Where they agreed, stored with their consent [default: the name of the file]
     #[arg(long, value_name = "TEXT")]
     source: Option<String>,
+    /// Add the file's tags to those that a customer has, instead of replacing them
+    #[arg(long)]
+    add_tags: bool,
     /// CSV file to write the skipped rows to, with their problems
     #[arg(long, value_name = "FILE")]
     skipped: Option<PathBuf>,
@@ -71,7 +74,18 @@ impl ImportContactsArgs {
                 "choose another name",
             ));
         }
-        let import = self.open()?;
+        let mut import = self.open()?;
+        let client = connection.client();
+        let names = async || {
+            client
+                .ask(pb::ListEventNamesRequest::default(), async |node, request| {
+                    node.insights().list_event_names(request).await
+                })
+                .await
+        };
+        let search =
+            async |request| client.ask(request, async |node, request| node.customers().search(request).await).await;
+        import.keep_text_traits(names, search).await?;
         let unwritable = |error| CliError::file(&self.skipped.clone().unwrap_or_default(), &error);
         let skipped = self.skipped.as_ref().map(|path| SkippedRows::new(&import, File::create(path)?));
         let mut skipped = skipped.transpose().map_err(unwritable)?;
@@ -95,6 +109,7 @@ impl ImportContactsArgs {
             topics: self.topics.clone(),
             source: self.source.clone().unwrap_or_default(),
             dry_run: self.dry_run,
+            add_tags: self.add_tags,
             by: self.by.clone(),
             ..Default::default()
         };
@@ -129,16 +144,23 @@ impl ImportContactsArgs {
         };
         let import = ContactImport::open(&files.collect::<Result<Vec<_>, _>>()?, &settings, ImportLimits::NONE)?;
         let refuse = |message: String, advice| {
-            Err(CliError::new(CliExit::Refused, format!("{message}\n\n{}\n", columns(&import)), advice))
+            Err(CliError::new(
+                CliExit::Refused,
+                format!("{message}\n\n{}\n{}", columns(&import), questions(&import).join("\n")),
+                advice,
+            ))
         };
-        if !import.has(&ContactField::Email) {
-            return refuse("no column has email addresses".to_owned(), "name it with --map email=COLUMN");
+        if !import.has_addresses() {
+            return refuse(
+                "no column has email addresses or phone numbers".to_owned(),
+                "name it with --map email=COLUMN or --map phone=COLUMN",
+            );
         }
         if let Some(file) = import.files.iter().find(|file| !file.has_status()) {
             let note = file.vendor().unwrap_or_default().1;
             return refuse(
                 format!("{} does not say who is subscribed. {note}", file.name),
-                "add --map status=COLUMN, `--status subscribed` if all have agreed to marketing, or `--status not-subscribed`",
+                "add --map status=COLUMN for a column in which yes means subscribed, `--status subscribed` if all have agreed to marketing, or `--status not-subscribed`",
             );
         }
         if let unknown @ [_, ..] = &import.unknown_values()[..] {
@@ -168,9 +190,19 @@ impl ImportContactsArgs {
         lines.push(format!("\ncustomers: {created} new, {updated} updated, {unchanged} unchanged"));
         lines.extend((!purposes.is_empty()).then(|| format!("consent to: {}", purposes.join(", "))));
         lines.extend((!topics.is_empty()).then(|| format!("subscribed to: {}", topics.join(", "))));
+        lines.extend((*suppressed > 0).then(|| format!("suppression list: {suppressed} new")));
         lines.extend(
-            (*suppressed > 0).then(|| format!("suppression list: {suppressed} new, as the import `{}`", import.name)),
+            (!self.dry_run).then(|| {
+                format!("recorded as the import `{}`, which `baton suppression undo` takes back", import.name)
+            }),
         );
+        lines.extend(questions(import).iter().map(|question| format!("warning: {question}")));
+        lines.extend((report.tags_removed > 0).then(|| {
+            format!(
+                "warning: the import removes {} from customers: --add-tags keeps them",
+                counted(report.tags_removed, "tag")
+            )
+        }));
         lines.extend(
             (*lifts_kept > 0)
                 .then(|| format!("{} had been lifted in Baton, and did not return", counted(*lifts_kept, "opt-out"))),
@@ -205,6 +237,7 @@ impl ImportContactsArgs {
             "rows": import.rows, "outcomes": outcomes, "problems": problems,
             "created": report.created, "updated": report.updated, "unchanged": report.unchanged,
             "suppressed": report.suppressed, "lifts_kept": report.lifts_kept,
+            "tags_removed": report.tags_removed, "questions": questions(import),
             "purposes": report.purposes, "topics": report.topics,
         })
     }
@@ -220,11 +253,34 @@ fn columns(import: &ContactImport) -> String {
     let rows = import.columns().into_iter().map(|column| {
         [
             column.name.clone(),
-            column.field.to_string(),
+            column.type_name().map_or_else(|| column.field.to_string(), |name| format!("{}:{name}", column.field)),
             one_line(&column.examples[..column.examples.len().min(3)].join(" · "), 70),
         ]
     });
     table(["COLUMN", "FIELD", "EXAMPLES"], rows)
+}
+
+/// Each open question about a column, with the options that answer it.
+fn questions(import: &ContactImport) -> Vec<String> {
+    let text = |ContactColumn { name, field, question, examples, .. }: &ContactColumn| {
+        let map = |field: &str, suffix: &str| format!("--map '{field}={}{suffix}'", name.replace('\'', r"'\''"));
+        let typed = |cell_type: &str| map(&field.to_string(), &format!(":{cell_type}"));
+        let has_dates = examples.iter().any(|value| value.bytes().filter(u8::is_ascii_digit).count() > 3);
+        let advice = match (*question)? {
+            ColumnQuestion::Permission(PermissionHint::Agreement) if has_dates => format!("{} if all rows have agreed", map("consent_time", "")),
+            ColumnQuestion::Permission(PermissionHint::Agreement) => map("status", ""),
+            ColumnQuestion::Permission(PermissionHint::Refusal) if has_dates => map("unsubscribe_time", ""),
+            ColumnQuestion::Permission(PermissionHint::Refusal) => map("unsubscribed", ""),
+            ColumnQuestion::Permission(_) | ColumnQuestion::UnusedPermission => {
+                "--map with the field `status` if yes means subscribed, `unsubscribed` if it means the opposite, or `ignore`".to_owned()
+            }
+            ColumnQuestion::DayOrder(kind) => format!("{} or {}", typed(&format!("{kind}-dmy")), typed(&format!("{kind}-mdy"))),
+            ColumnQuestion::DecimalSign => format!("{} or {}", typed("number-point"), typed("number-comma")),
+            ColumnQuestion::HeldAsText(kind) => format!("{} to convert it", typed(kind)),
+        };
+        Some(one_line(&format!("column `{name}` {}: use {advice}", (*question)?.explanation()), 1_000))
+    };
+    import.columns().into_iter().filter_map(text).collect()
 }
 
 fn meaning(text: &str) -> Result<(String, ContactStatus), String> {

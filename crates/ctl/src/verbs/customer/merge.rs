@@ -12,8 +12,10 @@ use serde_json::{Value, json};
 use tonic::{Code, Status};
 
 use super::get;
+use crate::table::table;
 use crate::verbs::backup::bar;
 use crate::verbs::by::by;
+use crate::verbs::paging::Pages;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// How many pairs of a file are merged in parallel.
@@ -27,17 +29,20 @@ const INTO_COLUMN: &str = "customer_id";
 #[derive(Debug, clap::Args)]
 pub struct CustomerMergeArgs {
     /// ID of the customer who is absorbed
-    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    #[arg(required_unless_present = "many", conflicts_with = "many")]
     from: Option<String>,
     /// ID of the customer who remains
-    #[arg(required_unless_present = "file")]
+    #[arg(required_unless_present = "many")]
     into: Option<String>,
     /// CSV, JSON or .xlsx file with the columns `from_customer_id` and `customer_id`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", group = "many")]
     file: Option<PathBuf>,
+    /// Merge each subscriber whose ID was made from their address into the customer who has claimed that address
+    #[arg(long, group = "many")]
+    subscribers: bool,
     /// Reason, shown in the customer's timeline
-    #[arg(long, value_name = "TEXT")]
-    reason: String,
+    #[arg(long, value_name = "TEXT", required_unless_present = "subscribers")]
+    reason: Option<String>,
     /// Show what the merge would do, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -48,9 +53,9 @@ pub struct CustomerMergeArgs {
     file_options: FileOptions,
 }
 
-/// A row of a file.
 struct MergePair {
-    line: u64,
+    /// How a problem refers to the pair.
+    label: String,
     from: String,
     into: String,
 }
@@ -59,6 +64,9 @@ impl CustomerMergeArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         if let Some(file) = &self.file {
             return self.merge_all(connection, self.read(file)?).await;
+        }
+        if self.subscribers {
+            return self.merge_subscribers(connection).await;
         }
         let from = self.from.as_deref().unwrap_or_default();
         let into = self.into.as_deref().unwrap_or_default();
@@ -93,11 +101,37 @@ impl CustomerMergeArgs {
             customer_id: into.to_owned(),
             from_customer_id: from.to_owned(),
             by: self.by.clone(),
-            reason: self.reason.clone(),
+            reason: self.reason.clone().unwrap_or_else(|| "the subscriber's address belongs to this id".to_owned()),
             dry_run: self.dry_run,
         };
         let call = async |node: baton_client::Node, request| node.customers().merge(request).await;
         connection.client().ask_about(into, request, call).await
+    }
+
+    async fn merge_subscribers(&self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+        let mut found = Vec::new();
+        let mut pages = Pages::new(connection, pb::ListPairsRequest::default());
+        while let Some(page) = pages.try_next().await? {
+            found.extend(page.pairs);
+        }
+        let pairs = found.iter().filter(|pair| pair.obstacle.is_empty()).map(|pair| MergePair {
+            label: format!("customer {}", pair.customer_id),
+            from: pair.subscriber_id.clone(),
+            into: pair.customer_id.clone(),
+        });
+        let mut output = self.merge_all(connection, pairs.collect()).await?;
+        output.value["pairs"] = found.iter().map(json::from_pb).collect();
+        if found.is_empty() {
+            "no subscriber shares their address with another customer".clone_into(&mut output.text);
+            return Ok(output);
+        }
+        if found.iter().any(|pair| !pair.obstacle.is_empty()) {
+            output.text +=
+                "\nif another pair is one person, run `baton customer merge SUBSCRIBER CUSTOMER --reason TEXT`";
+        }
+        let rows = found.into_iter().map(|pair| [pair.subscriber_id, pair.customer_id, pair.obstacle]);
+        output.text = format!("{}\n{}", table(["SUBSCRIBER", "CUSTOMER", "NOT MERGED BECAUSE"], rows), output.text);
+        Ok(output)
     }
 
     /// A pair that is refused does not stop the others.
@@ -118,12 +152,12 @@ impl CustomerMergeArgs {
         });
         let mut merges = others.chain(chained);
         let mut problems = Vec::new();
-        while let Some((MergePair { line, from, .. }, response)) = merges.next().await {
+        while let Some((MergePair { label, from, .. }, response)) = merges.next().await {
             match response {
                 Ok(response) if response.reason.is_empty() => {}
-                Ok(refused) => problems.push(format!("line {line}: {from}: {} ({})", refused.message, refused.reason)),
+                Ok(refused) => problems.push(format!("{label}: {from}: {} ({})", refused.message, refused.reason)),
                 Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
-                    problems.push(format!("line {line}: {}", status.message()));
+                    problems.push(format!("{label}: {}", status.message()));
                 }
                 Err(status) => return Err(status.into()),
             }
@@ -156,7 +190,7 @@ impl CustomerMergeArgs {
                 Some(Value::Number(id)) => id.to_string(),
                 _ => return Err(invalid(item.line, format!("`{INTO_COLUMN}` is missing"))),
             };
-            Ok(MergePair { line: item.line, from: item.id, into })
+            Ok(MergePair { label: format!("line {}", item.line), from: item.id, into })
         });
         pairs.collect()
     }

@@ -46,8 +46,9 @@ impl SendEventArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let event = self.event();
         let message_id = event.message_id.clone();
-        let outcome = connection.client().ingest(vec![event]).await.pop();
-        build_output(&message_id, outcome.unwrap_or_else(|| Outcome::Unanswered("no response".to_owned())))
+        let result = connection.client().ingest_with_warnings(vec![event]).await.pop();
+        let (outcome, warnings) = result.unwrap_or_else(|| (Outcome::Unanswered("no response".to_owned()), Vec::new()));
+        build_output(&message_id, outcome, &warnings)
     }
 
     fn event(self) -> pb::Event {
@@ -98,29 +99,31 @@ fn json_object(text: &str) -> Result<Map<String, Value>, String> {
     serde_json::from_str(text).map_err(|error| format!("expected a JSON object: {error}"))
 }
 
-fn build_output(message_id: &str, outcome: Outcome) -> Result<CommandOutput, CliError> {
+/// Appends a line for each warning.
+pub(in crate::verbs) fn with_warnings(summary: String, warnings: &[pb::EventWarning]) -> String {
+    let lines = warnings.iter().map(|warning| format!("warning: {}: {}", warning.field, warning.message));
+    [summary].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
+}
+
+fn build_output(message_id: &str, outcome: Outcome, warnings: &[pb::EventWarning]) -> Result<CommandOutput, CliError> {
+    let listed: Vec<Value> = warnings.iter().map(json::from_pb).collect();
     let output = match outcome {
         Outcome::Accepted(accepted) => {
             let position = accepted.position.unwrap_or_default();
             let pb::ShardPosition { shard, epoch, seq } = position;
-            let warnings: Vec<Value> = accepted.warnings.iter().map(json::from_pb).collect();
             let value = json!({
                 "message_id": message_id,
                 "result": "accepted",
                 "position": json::from_pb(&position),
-                "warnings": warnings,
+                "warnings": listed,
             });
             let summary = format!("accepted as {message_id} (shard {shard}, epoch {epoch}, batch {seq})");
-            let warned =
-                accepted.warnings.iter().map(|warning| format!("warning: {}: {}", warning.field, warning.message));
-            CommandOutput::new(value, [summary].into_iter().chain(warned).collect::<Vec<_>>().join("\n"))
+            CommandOutput::new(value, with_warnings(summary, warnings))
         }
         Outcome::Duplicate => {
-            let value = json!({"message_id": message_id, "result": "duplicate"});
-            CommandOutput::new(
-                value,
-                format!("duplicate: {message_id} was already accepted and was not processed again"),
-            )
+            let value = json!({"message_id": message_id, "result": "duplicate", "warnings": listed});
+            let summary = format!("duplicate: {message_id} was already accepted and was not processed again");
+            CommandOutput::new(value, with_warnings(summary, warnings))
         }
         Outcome::Rejected(rejected) => {
             let pb::Rejected { reason, field, message } = rejected;
@@ -164,12 +167,12 @@ mod tests {
 
     #[test]
     fn every_outcome_has_its_exit() {
-        let check = |outcome, exit| assert_eq!(build_output("m", outcome).unwrap().exit, exit);
+        let check = |outcome, exit| assert_eq!(build_output("m", outcome, &[]).unwrap().exit, exit);
         check(Outcome::Accepted(pb::Accepted::default()), CliExit::Success);
         check(Outcome::Duplicate, CliExit::Success);
         check(Outcome::Rejected(pb::Rejected::default()), CliExit::Refused);
         check(Outcome::Unanswered("no_leader".to_owned()), CliExit::Unavailable);
         let refused = Outcome::Refused(Box::new(tonic::Status::unauthenticated("no key")));
-        assert_eq!(build_output("m", refused).unwrap_err().exit, CliExit::Refused);
+        assert_eq!(build_output("m", refused, &[]).unwrap_err().exit, CliExit::Refused);
     }
 }

@@ -92,6 +92,14 @@ pub(in crate::verbs) fn text(audience: &pb::Audience) -> String {
             counted(count, "customer")
         ));
     }
+    for pb::Count { name, count, customer_ids, .. } in &audience.duplicate_addresses {
+        lines.push(format!(
+            "warning: {} would get two copies or more, because customers share the same `{name}`, such as {}: \
+             `baton customer find` lists the ids of an address, and `baton customer merge` makes them one",
+            counted(count, "recipient"),
+            customer_ids.join(", ")
+        ));
+    }
     lines.extend(
         audience.warnings.iter().map(|warning| format!("warning: {}", crate::display::document_error(warning))),
     );

@@ -4,7 +4,7 @@ use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
-use crate::verbs::event::{object, pair};
+use crate::verbs::event::{object, pair, with_warnings};
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The states in which a message has been sent, or still will be.
@@ -45,11 +45,11 @@ impl SendMessageArgs {
         };
 
         let sent = connection.client().send_message(request).await?;
-        let pb::SendMessageResponse { message_id, state, reason, duplicate } = &sent;
+        let pb::SendMessageResponse { message_id, state, reason, duplicate, warnings } = &sent;
         let message = if message_id.is_empty() { "the message".to_owned() } else { format!("message {message_id}") };
         let why = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
         let text = format!("{}{message} is in state {state}{why}", if *duplicate { "duplicate: " } else { "" });
         let exit = if SUCCESSFUL.contains(&state.as_str()) { CliExit::Success } else { CliExit::Refused };
-        Ok(CommandOutput { exit, ..CommandOutput::new(json::from_pb(&sent), text) })
+        Ok(CommandOutput { exit, ..CommandOutput::new(json::from_pb(&sent), with_warnings(text, warnings)) })
     }
 }

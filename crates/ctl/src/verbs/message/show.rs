@@ -84,7 +84,12 @@ mod tests {
         let above = "from: Shop <hello@shop.example>\nto: ada@example.org\nsent: not yet (this is a preview)\n";
         let html = pb::MessageContent { html: "<p>Hello".to_owned(), text: String::new(), ..content.clone() };
         let parameters = vec!["Ada".to_owned(), "A-7".to_owned()];
-        let held = Some(pb::HeldTemplate { name: "shipped".to_owned(), language: "en_US".to_owned(), parameters });
+        let held = Some(pb::HeldTemplate {
+            name: "shipped".to_owned(),
+            language: "en_US".to_owned(),
+            parameters,
+            ..Default::default()
+        });
         let held = pb::MessageContent { held, text: "Hello".to_owned(), ..content.clone() };
         for (content, wants_html, expected) in [
             (&held, false, "subject: Hi to: eve\nprovider template: shipped in en_US, {{1}} Ada, {{2}} A-7\n\nHello"),

@@ -25,11 +25,14 @@ pub struct ExportSegmentArgs {
     /// Traits to include, such as `email,address.city`
     #[arg(short, long = "trait", alias = "traits", value_name = "NAME", value_delimiter = ',')]
     traits: Vec<String>,
+    /// Leave out the fields that say which messages each member may get
+    #[arg(long)]
+    without_permissions: bool,
 }
 
 impl ExportSegmentArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { segment, file, traits } = self;
+        let Self { segment, file, traits, without_permissions } = self;
         let is_csv = match file.extension().unwrap_or_default().to_string_lossy().to_lowercase().as_str() {
             "csv" => true,
             "jsonl" | "ndjson" => false,
@@ -41,8 +44,13 @@ impl ExportSegmentArgs {
         let mut partial = private_file::temporary_beside(&file).map_err(failed)?;
         let mut count = 0;
         let mut absent = traits.iter().collect::<BTreeSet<_>>();
-        let request =
-            pb::ListMembersRequest { segment, trait_names: traits.clone(), page_size: PAGE_SIZE, ..Default::default() };
+        let request = pb::ListMembersRequest {
+            segment,
+            trait_names: traits.clone(),
+            include_permissions: !without_permissions,
+            page_size: PAGE_SIZE,
+            ..Default::default()
+        };
         let mut pages = Pages::new(connection, request);
         while let Some(page) = pages.try_next().await? {
             let members: Vec<_> = page.members.iter().map(to_json).collect();
@@ -83,6 +91,11 @@ async fn check_complete(connection: &ClusterConnection, segment: &str) -> Result
 }
 
 fn to_json(member: &pb::Member) -> Value {
-    let traits = json::from_pb(member).get_mut("traits").map(Value::take).filter(Value::is_object);
-    json!({"customer_id": member.customer_id, "traits": traits.unwrap_or_else(|| json!({}))})
+    let mut shown = json::from_pb(member);
+    let traits = Some(shown["traits"].take()).filter(Value::is_object);
+    let mut row = json!({"customer_id": member.customer_id, "traits": traits.unwrap_or_else(|| json!({}))});
+    if !member.permissions.is_empty() {
+        row["permissions"] = shown["permissions"].take();
+    }
+    row
 }

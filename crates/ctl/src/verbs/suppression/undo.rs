@@ -1,5 +1,8 @@
 //! `baton suppression undo`
 
+use baton_model::format::DataFormat;
+use baton_model::plural::counted;
+use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
@@ -15,12 +18,17 @@ pub struct SuppressionUndoArgs {
     /// Reason, for the audit log
     #[arg(long, value_name = "TEXT")]
     reason: String,
+    /// Keep the consents and subscriptions that an import of contacts has granted
+    #[arg(long)]
+    keep_consent: bool,
     #[command(flatten)]
     by: OperatorArgs,
 }
 
 impl SuppressionUndoArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+        // First, so that nobody has the consent without the opt-out.
+        let revoked = if self.keep_consent { 0 } else { self.revoke_consent(connection).await? };
         let request = pb::UndoSuppressionImportRequest {
             name: self.name,
             by: self.by.by,
@@ -34,11 +42,35 @@ impl SuppressionUndoArgs {
             removed += page.removed;
             kept += page.kept;
         }
-        let text = if removed + kept == 0 {
+        let mut text = if removed + kept == 0 && revoked == 0 {
             "no entry is from this import: `baton cluster audit` shows the full name, with its checksum".to_owned()
         } else {
-            format!("{removed} removed, {kept} kept because another statement has touched them")
+            format!("{removed} removed, {kept} kept because another statement or import has touched them")
         };
-        Ok(CommandOutput::new(json!({"removed": removed, "kept": kept}), text))
+        let mut value = json!({"removed": removed, "kept": kept});
+        if revoked > 0 {
+            value["consent_removed"] = revoked.into();
+            text = format!(
+                "opt-outs: {text}\n{} lost the consent of this import: repeat any later import that should keep it",
+                counted(revoked, "customer")
+            );
+        }
+        Ok(CommandOutput::new(value, text))
+    }
+
+    /// Returns the number of customers who have lost a consent or a subscription.
+    async fn revoke_consent(&self, connection: &ClusterConnection) -> Result<u64, CliError> {
+        let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
+        if connection.client().ask(admin::GetClusterRequest {}, call).await?.format < DataFormat::SUBSCRIBERS.0 {
+            return Ok(0);
+        }
+        let request =
+            pb::UndoContactImportRequest { name: self.name.clone(), by: self.by.by.clone(), ..Default::default() };
+        let mut pages = Pages::new(connection, request);
+        let mut customers = 0;
+        while let Some(page) = pages.try_next().await? {
+            customers += page.customers;
+        }
+        Ok(customers)
     }
 }

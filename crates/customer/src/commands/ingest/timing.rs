@@ -1,12 +1,13 @@
 //! Determines when an event occurred, correcting its timestamp for the sender's clock skew.
 
 use baton_model::event::{Event, EventKind};
+use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_model::reason::ReasonCode;
 use baton_model::time::{saturating_add, to_millis};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::{DecisionSettings, EventRejection};
+use crate::{DecisionSettings, EventArrival, EventRejection};
 
 /// Up to this difference between `sentAt` and the receive time, the sender's clock counts as correct. The difference is
 /// then network latency, which varies by request, so correcting for it could reorder events.
@@ -17,8 +18,8 @@ const TRANSIT_TIME_MAX: SignedDuration = SignedDuration::from_secs(1);
 pub(crate) struct EventTiming {
     /// The corrected time of the event.
     pub occurred_at: Timestamp,
-    /// Whether the timestamp was ahead of the node's clock.
-    pub from_the_future: bool,
+    /// How the timestamp relates to the time of receipt.
+    pub arrival: EventArrival,
     /// Whether the event triggers nothing, because it is marked as historical or is too old.
     pub historical: bool,
 }
@@ -48,7 +49,14 @@ pub(crate) fn resolve_timing(
     }
     let occurred_at = to_millis(corrected).min(at);
     let historical = event.historical || at.duration_since(occurred_at) > settings.trigger_max_age;
-    Ok(EventTiming { occurred_at, from_the_future: corrected > at, historical })
+    let arrival = if corrected > at {
+        EventArrival::FromTheFuture
+    } else if historical && !event.historical && settings.format >= DataFormat::INPUT_FORMATS {
+        EventArrival::Late
+    } else {
+        EventArrival::Normal
+    };
+    Ok(EventTiming { occurred_at, arrival, historical })
 }
 
 fn too_old(settings: &DecisionSettings) -> EventRejection {

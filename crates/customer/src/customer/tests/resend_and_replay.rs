@@ -198,7 +198,7 @@ fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
     // Add the history row that an earlier release would have written for this report.
     let number = recording.inner.customer.sections().head.next_input;
     let input = HistoryInput::Report { send: send.id, status, reported_at: at, detail: String::new() };
-    recording.inputs.push(HistoryRow { number, at, version: DefinitionsVersion(2), input });
+    recording.inputs.push(HistoryRow { number, at, version: DefinitionsVersion(2), format: None, input });
     let Fixture { customer, library, settings, .. } = &recording.inner;
     let accepted = |documents: ReplayDocuments| {
         let recorded = RecordedHistory { customer: customer.id().clone(), inputs: recording.inputs.clone() };

@@ -23,8 +23,11 @@ const ENTRY: &str = "entry";
 /// now. Without one, only rules about the customer are checked.
 pub(crate) fn explain_entry(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     let event = match &journey.entry.on {
-        EntryTrigger::Event(name) => {
-            newest(turn, name, |_| true).ok_or_else(|| format!("the stored history has no event `{name}`"))
+        EntryTrigger::Event(_) => {
+            let names: Vec<_> = journey.entry.events.iter().map(EventName::as_str).collect();
+            let events = journey.entry.events.iter().filter_map(|name| newest(turn, name, |_| true));
+            let event = events.max_by_key(|event| event.occurred_at);
+            event.ok_or_else(|| format!("the stored history has no event `{}`", names.join("` or `")))
         }
         EntryTrigger::Started(id) => {
             let name = JOURNEY_STARTED.parse::<EventName>();
@@ -79,12 +82,13 @@ fn newest(turn: &Turn<'_>, name: &EventName, fits: impl Fn(&StoredEvent) -> bool
 
 /// Returns the checks that the event would face if it arrived now.
 fn event_checks(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec<CheckRecord> {
-    let triggered = if event.historical { ", but historical events do not trigger journeys" } else { "" };
-    let detail = format!(
-        "the latest `{}` occurred at {}{triggered}; the next one would be checked as follows",
-        event.name, event.occurred_at
-    );
-    let mut checks = vec![check(ENTRY, true, detail)];
+    let outlook = if event.historical {
+        ", but historical events do not trigger journeys"
+    } else {
+        "; the next one would be checked as follows"
+    };
+    let detail = format!("the latest `{}` occurred at {}{outlook}", event.name, event.occurred_at);
+    let mut checks = vec![check(ENTRY, !event.historical, detail)];
     match admit(turn, journey, event, &mut checks) {
         Ok(AdmittedEntry { live: Some(live), .. }) => checks.push(check("already_live", false, live.to_string())),
         // The rule that refused is the last check.

@@ -4,7 +4,7 @@
 //! Most events are of this kind for most journeys, so the refusal is not stored. It follows from the event and the
 //! document, and is derived on request.
 
-use baton_journey::journey::{EntryTrigger, Journey};
+use baton_journey::journey::Journey;
 use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
 use baton_model::history::StoredEvent;
 use baton_model::reason::{Reason, ReasonCode};
@@ -30,8 +30,7 @@ pub(crate) fn event_of(row: &HistoryRow) -> Option<&StoredEvent> {
 
 /// The refusal that was not stored, if the journey ignored that input. Its number is 0, which no stored record has.
 pub(crate) fn refusal(turn: &mut Turn<'_>, journey: &Journey, row: &HistoryRow) -> Option<DecisionRecord> {
-    let event =
-        event_of(row).filter(|event| matches!(&journey.entry.on, EntryTrigger::Event(name) if *name == event.name))?;
+    let event = event_of(row).filter(|event| journey.entry.events.contains(&event.name))?;
     let (reason, checks) = if journey.valid.has_ended(row.at, &turn.zone_for(journey)) {
         (Reason::new(ReasonCode::NotValid, ""), Vec::new())
     } else {

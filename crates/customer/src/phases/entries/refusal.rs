@@ -1,23 +1,31 @@
 //! The checks that can refuse a customer's entry into a journey.
 
-use baton_governance::entry_refusal;
+use baton_governance::{entry_refusal, fits_reserve};
 use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, ReentryPolicy};
+use baton_model::conversation::is_automatic;
 use baton_model::decision::CheckRecord;
+use baton_model::event::MESSAGE_RECEIVED;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::Category;
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use crate::Enrolment;
 use crate::Enrolments;
-use crate::phases::{exits, patterns};
+use crate::phases::{event_order, exits, patterns};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
 /// In debug builds, a decision panics when it tries to enter a journey with this id. Tests use it to make decisions
 /// fail.
 const PANICKING_JOURNEY: &str = "inject-panic";
+
+/// The most messages that a journey sends within an hour before received emails stop starting it. Not every
+/// autoresponder marks its emails as automatic.
+const ANSWERS_PER_HOUR_MAX: usize = 5;
 
 /// An entry that has passed all checks.
 #[derive(Debug)]
@@ -71,21 +79,23 @@ pub(super) fn admit(
             return Err(Reason::new(ReasonCode::EntryWhere, name));
         }
     }
+    check_mail_loop(turn, journey, event)?;
     let key = patterns::key_of(turn, journey, event);
     if key.is_none() && journey.entry.key.is_some() {
         return Err(Reason::new(ReasonCode::MissingKey, "the event has no string or number at `entry.key`"));
     }
     let live = find_live(turn, journey, key.as_ref());
+    event_order::check_entry(turn, journey, event, key.as_ref(), live)?;
     if live.is_some() && journey.reentry.on_duplicate_key != OnDuplicateKey::Restart {
         if journey.reentry.on_duplicate_key == OnDuplicateKey::Update {
-            check_state_size(turn, event, live)?;
+            check_state_size(turn, journey, event, live)?;
         }
         return Ok(AdmittedEntry { key, live, exit_flip: None });
     }
     check_reentry(turn, journey, key.as_ref())?;
     check_concurrency(turn, journey)?;
     check_enrolment_limits(turn, journey, live)?;
-    check_state_size(turn, event, live)?;
+    check_state_size(turn, journey, event, live)?;
     let exit_flip = exits::check_at_entry(turn, journey, view).map_err(|ending| {
         checks.extend(ending.checks);
         ending.reason
@@ -95,6 +105,31 @@ pub(super) fn admit(
         return Err(Reason::new(ReasonCode::Holdout, ""));
     }
     Ok(AdmittedEntry { key, live, exit_flip })
+}
+
+/// Checks that a journey with messages would not answer an autoresponder, which would answer again.
+fn check_mail_loop(turn: &Turn<'_>, journey: &Journey, event: &StoredEvent) -> Result<(), Reason> {
+    if event.name.as_str() != MESSAGE_RECEIVED
+        || !journey.has_message_step()
+        || !turn.supports(DataFormat::RECEIVED_MESSAGES)
+    {
+        return Ok(());
+    }
+    if is_automatic(&event.properties) && !journey.entry.filter.as_ref().is_some_and(|it| it.mentions("automatic")) {
+        return Err(Reason::new(
+            ReasonCode::MailLoop,
+            "a program wrote it, and `entry.where` does not read `automatic`",
+        ));
+    }
+    let sends = turn.state.ledger.sends().iter();
+    let recent = sends.filter(|send| {
+        send.kind.journey == journey.id && turn.at.duration_since(send.decided_at) < SignedDuration::from_hours(1)
+    });
+    if event.properties.text("type") == Some("email") && recent.count() >= ANSWERS_PER_HOUR_MAX {
+        let detail = format!("the journey has sent the customer {ANSWERS_PER_HOUR_MAX} messages within an hour");
+        return Err(Reason::new(ReasonCode::MailLoop, detail));
+    }
+    Ok(())
 }
 
 /// Whether the customer is in the journey's hold-out, the share that is kept out for comparison. That follows from
@@ -119,10 +154,13 @@ pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
 pub(crate) fn capacity_refusal(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Option<Reason> {
     let journey = turn.journey_of(enrolment)?;
     let fits = check_concurrency(turn, &journey).and_then(|()| check_enrolment_limits(turn, &journey, None));
-    fits.and_then(|()| check_state_size(turn, &enrolment.event, None)).err()
+    fits.and_then(|()| check_state_size(turn, &journey, &enrolment.event, None)).err()
 }
 
-fn find_live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
+pub(super) fn find_live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
+    if turn.supports(DataFormat::TRANSACTIONAL_RESERVE) && journey.runs_for_each_event() {
+        return None;
+    }
     let mut live = turn.state.enrolments.live.values();
     live.find(|enrolment| enrolment.journey == journey.id && enrolment.key.as_ref() == key).map(|live| live.id)
 }
@@ -159,8 +197,13 @@ pub(super) fn check_concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<()
 }
 
 /// Checks that the entry event fits within the size limit of the customer's state.
-fn check_state_size(turn: &Turn<'_>, event: &StoredEvent, live: Option<EnrolmentId>) -> Result<(), Reason> {
-    if turn.state.has_room_for(event, live) {
+fn check_state_size(
+    turn: &Turn<'_>,
+    journey: &Journey,
+    event: &StoredEvent,
+    live: Option<EnrolmentId>,
+) -> Result<(), Reason> {
+    if turn.state.has_room_for(event, live, may_use_reserve(turn, journey).then_some(&journey.id)) {
         return Ok(());
     }
     Err(Reason::new(ReasonCode::CustomerTooLarge, "storing the entry event would exceed the customer's size limit"))
@@ -171,17 +214,30 @@ fn check_enrolment_limits(turn: &mut Turn<'_>, journey: &Journey, live: Option<E
     if live.is_some() {
         return Ok(());
     }
-    let enrolments = &turn.state.enrolments.live;
-    if enrolments.len() >= Enrolments::LIVE_MAX {
-        let detail = format!("the customer already has {} live enrolments", Enrolments::LIVE_MAX);
+    if !has_free_place(turn, journey) {
+        let detail = format!("the customer already has {} live enrolments", turn.state.enrolments.live.len());
         return Err(Reason::new(ReasonCode::LiveEnrolments, detail));
     }
     let Some(max) = journey.reentry.max_concurrent else {
         return Ok(());
     };
-    let of_journey = enrolments.values().filter(|enrolment| enrolment.journey == journey.id).count();
-    if of_journey >= usize::try_from(max).unwrap_or(usize::MAX) {
+    if count_live(turn, journey) >= usize::try_from(max).unwrap_or(usize::MAX) {
         return Err(Reason::new(ReasonCode::MaxConcurrent, format!("the limit of {max} per customer is reached")));
     }
     Ok(())
+}
+
+/// Whether the customer's limit on live enrolments allows one more in this journey.
+pub(super) fn has_free_place(turn: &Turn<'_>, journey: &Journey) -> bool {
+    let total = turn.state.enrolments.live.len();
+    total < Enrolments::LIVE_MAX
+        || (may_use_reserve(turn, journey) && fits_reserve(Enrolments::LIVE_MAX, total, count_live(turn, journey)))
+}
+
+fn may_use_reserve(turn: &Turn<'_>, journey: &Journey) -> bool {
+    journey.category == Category::Transactional && turn.supports(DataFormat::TRANSACTIONAL_RESERVE)
+}
+
+fn count_live(turn: &Turn<'_>, journey: &Journey) -> usize {
+    turn.state.enrolments.live.values().filter(|enrolment| enrolment.journey == journey.id).count()
 }

@@ -13,7 +13,7 @@ use baton_rules::Rule;
 use jiff::Timestamp;
 
 use crate::phases::pass::changed_facts::ChangedFacts;
-use crate::phases::patterns;
+use crate::phases::{event_order, patterns};
 use crate::steps::StepVisit;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
@@ -97,6 +97,7 @@ pub(super) fn is_satisfied(
             let key = turn.enrolment(step_visit.id).and_then(|enrolment| enrolment.key.clone());
             return input.event.is_some_and(|event| {
                 patterns::matches(turn, pattern, step_visit.journey, step_visit.id, key.as_ref(), event)
+                    && !(pattern.match_key && event_order::predates(turn, event, step_visit.id))
             });
         }
         WaitCondition::SegmentEnters(wanted) | WaitCondition::SegmentExits(wanted)

@@ -11,6 +11,9 @@ pub struct AddOrRemoveDocument<T> {
     pub add: Option<T>,
     /// The purpose to withdraw consent from, the topic to unsubscribe from, or the list to leave.
     pub remove: Option<T>,
+    /// A CEL expression whose value is appended to a list's name, after a colon. With `add: waiting` and
+    /// `key: context.sku`, the customer joins a list such as `waiting:tea-7`. Only allowed with `list`.
+    pub key: Option<String>,
     /// The origin of the change, as recorded in the customer's profile. Defaults to `journey` followed by the journey's
     /// id. Not allowed with `list`.
     #[schemars(length(min = 1, max = WORD_BYTES_MAX))]

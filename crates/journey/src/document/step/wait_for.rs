@@ -36,7 +36,8 @@ pub struct WaitForDocument {
     /// here or on the step.
     #[serde(default)]
     pub grace: Option<CalendarSpan>,
-    /// Waits for an event with this name. Events from before the arrival at this step do not count.
+    /// Waits for an event with this name. Events from before the arrival at this step count only with `match: key`,
+    /// and only if no earlier step has waited.
     #[serde(default)]
     pub event: Option<EventName>,
     /// A rule that the event must match. Requires `event`.
@@ -80,7 +81,8 @@ pub struct WaitForDocument {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "WaitBranch")]
 pub struct WaitBranchDocument {
-    /// Waits for an event with this name. Events from before the arrival at this step do not count.
+    /// Waits for an event with this name. Events from before the arrival at this step count only with `match: key`,
+    /// and only if no earlier step has waited.
     #[serde(default)]
     pub event: Option<EventName>,
     /// A rule that the event must match. Requires `event`.

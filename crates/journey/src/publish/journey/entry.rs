@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use baton_model::format::DataFormat;
-use baton_model::text_id::SegmentId;
+use baton_model::text_id::{EventName, SegmentId};
 use baton_rules::{Rule, RuleDocument, RuleReads, RuleSite};
 
 use super::check_positive;
 use crate::broadcast::{Broadcast, NOW};
-use crate::document::journey::{EntryDocument, JourneyDocument, RULE_FROM, ScheduleDocument};
+use crate::document::journey::{ENTRY_EVENTS_MAX, EntryDocument, JourneyDocument, RULE_FROM, ScheduleDocument};
 use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{EntryTrigger, ExistingMembers, JourneyEntry};
 use crate::publish::compile_context::CompileContext;
@@ -25,9 +25,9 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
     check_existing(entry, &path, cx);
     let mut schedule = None;
     let on = match (&entry.event, &entry.segment, entry.api, &entry.schedule) {
-        (Some(event), None, None, None) => {
-            cx.reporter.add_event_reference(&path.field("event"), event);
-            Some(EntryTrigger::Event(event.clone()))
+        (Some(events), None, None, None) => {
+            check_events(&events.0, &path, cx);
+            events.0.first().cloned().map(EntryTrigger::Event)
         }
         (None, None, Some(true), None) => Some(EntryTrigger::Started(body.id.clone())),
         (None, None, None, Some(document)) => {
@@ -63,7 +63,29 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
     let existing = entry.existing.map(|_| ExistingMembers { spread: entry.spread });
     let filter = filter.ok()?;
     let event_filter = filter.as_ref().and_then(Rule::event_part);
-    Some(JourneyEntry { on: on?, filter, event_filter, key: key.ok()?, schedule, existing })
+    Some(JourneyEntry {
+        on: on?,
+        events: entry.events().to_vec(),
+        filter,
+        event_filter,
+        key: key.ok()?,
+        schedule,
+        existing,
+    })
+}
+
+fn check_events(events: &[EventName], entry: &DocumentPath, cx: &mut CompileContext<'_>) {
+    let path = entry.field("event");
+    cx.check_len(&path, events.len(), "events", ENTRY_EVENTS_MAX);
+    if cx.reporter.tree.find(&path.item(0)).is_some() {
+        cx.reporter.require_format(DataFormat::ENTRY_EVENTS, entry, &["event"]);
+    }
+    for (index, event) in events.iter().enumerate().take(ENTRY_EVENTS_MAX) {
+        cx.reporter.add_event_reference(&path, event);
+        if events[..index].contains(event) {
+            cx.error(&path.item(index), format!("event `{event}` is listed twice: remove the duplicate"));
+        }
+    }
 }
 
 /// Checks `existing`, which needs a segment trigger: only a segment already has members when a journey is published.

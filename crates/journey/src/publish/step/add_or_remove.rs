@@ -2,6 +2,9 @@
 
 use std::fmt::Display;
 
+use baton_model::format::DataFormat;
+use baton_rules::RuleSite;
+
 use crate::document::DocumentKind;
 use crate::document::step::add_or_remove::AddOrRemoveDocument;
 use crate::publish::compile_context::CompileContext;
@@ -26,7 +29,9 @@ pub(crate) fn compile_list(
         }
     };
     cx.check_word(&path.field(field), list);
-    Some(ListStep { list: list.clone(), add })
+    cx.reporter.require_format(DataFormat::FAN_OUTS, path, &["key"]);
+    let key = cx.optional_expression(document.key.as_deref(), RuleSite::STEP, &path.field("key")).ok()?;
+    Some(ListStep { list: list.clone(), key, add })
 }
 
 /// Compiles a `consent` or `subscription` step, whose purpose or topic must be among the `known` ids.
@@ -48,6 +53,9 @@ pub(crate) fn compile<T: Clone + Display>(
             return None;
         }
     };
+    if document.key.is_some() {
+        cx.error(&path.field("key"), "only a `list` step can have a `key`: remove it");
+    }
     let id = about.to_string();
 
     cx.reporter.check_document_reference(&path.field(field), kind, &id, known.iter().copied());

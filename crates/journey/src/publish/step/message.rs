@@ -159,7 +159,18 @@ fn check_confirmation(
     cx: &mut CompileContext<'_>,
 ) {
     let taxonomy = cx.shared.names.taxonomy;
-    let Confirmation { purpose, topic, form } = confirm;
+    let Confirmation { purpose, topic, form, ask_name, redirect } = confirm;
+    cx.reporter.require_format(DataFormat::SUBSCRIBERS, path, &["ask_name", "redirect"]);
+    if !form && (*ask_name || redirect.is_some()) {
+        cx.error(path, "`ask_name` and `redirect` belong to a sign-up form: add `form: true`");
+    }
+    let is_url = |url: &str| {
+        matches!(url.split_once("://"), Some(("http" | "https", rest)) if !rest.is_empty())
+            && url.bytes().all(|byte| byte.is_ascii_graphic())
+    };
+    if redirect.as_deref().is_some_and(|url| !is_url(url)) {
+        cx.error(&path.field("redirect"), "expected a percent-encoded URL, such as `https://shop.example/thanks`");
+    }
     cx.reporter.require_format(DataFormat::BLOCKS, path, &["form"]);
     let is_email = matches!(
         channels,

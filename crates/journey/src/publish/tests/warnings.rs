@@ -84,3 +84,32 @@ fn a_scope_without_its_id_has_a_warning() {
         check(&format!("{{kind: Policy, id: a, checks: [{cap}]}}"), expected);
     }
 }
+
+#[test]
+fn documents_that_would_lose_or_misdirect_messages_have_a_warning() {
+    let receipt = |fields: &str, step: &str| {
+        format!("{{kind: Journey, id: a, category: transactional, {fields}, steps: [{{id: s, {step}}}]}}")
+    };
+    let keyless = "entry: {event: E}";
+    let keyed = "entry: {event: E, key: event.properties.id}";
+    let send = |more: &str| journey(&format!("{{id: s, message: {{{more}}}}}"));
+    let copied = "\n---\n{kind: Template, id: copied, subject: S, text: T, cc: books@example.org}";
+    let night = |more: &str| {
+        let check = format!("{{quiet_hours: {{from: '21:00', to: '08:00'{more}}}}}");
+        format!("{{kind: Channel, id: bell, type: inbox}}\n---\n{{kind: Policy, id: night, checks: [{check}]}}")
+    };
+    for (text, expected) in [
+        (receipt(keyless, "digest: {window: {fixed: 1h}}"), Some("entry: the digest gets only one item")),
+        (receipt(keyed, "digest: {window: {fixed: 1h}}"), None),
+        (receipt(keyless, "delay: {for: 1h}"), Some("entry: a second event gets no message")),
+        (receipt(&format!("{keyless}, reentry: {{on_duplicate_key: ignore}}"), "delay: {for: 1h}"), None),
+        (receipt(keyed, "delay: {until: {at: context.start}}"), Some("entry: an event with a new date is ignored")),
+        (send("channel: email, template: copied, to: context.friend") + copied, Some("steps[0].message.to: this")),
+        (send("channel: email, template: copied, to: {value: a@example.org}") + copied, None),
+        (send("channel: email, template: copied") + copied, Some("steps[0].message.template: a copy contains")),
+        (night(""), Some("checks[0]: quiet hours also keep the inbox `bell` empty")),
+        (night(", channels: [sms]"), None),
+    ] {
+        check(&text, expected);
+    }
+}

@@ -135,7 +135,7 @@ fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
         }),
         Job::continuous("reputation", api, |api| async move {
             let calls = api.internal_client();
-            let hold = |channel, by, reason, duration| calls.pause_channel(channel, by, reason, duration);
+            let hold = |scope, by, reason, duration| calls.pause_sending(scope, by, reason, duration);
             let limits = api.config.delivery.clone();
             reputation::watch(api.providers.clone(), api.system.clone(), api.definitions.clone(), limits, hold).await;
         }),

@@ -51,7 +51,8 @@ pub(super) fn open(
         observer: Arc::clone(&api.observer),
     };
     let sources = SourceRuntime::new(api);
-    let world = bind_public_listener(context, api, &sources)?;
+    let callbacks = Arc::new(ProviderCallbacks::new(api));
+    let world = bind_public_listener(context, api, &sources, &callbacks)?;
     let public = world.as_ref().map(HttpServer::address);
     web.console.serve(ConsoleNode {
         api: InProcessApi::new(&services),
@@ -70,6 +71,9 @@ pub(super) fn open(
     let rpc = tokio::spawn(log_failure("the gRPC server", rpc.run(Box::pin(jobs.stopped()))));
     let world = world.map(|world| tokio::spawn(operator_http::run(world, jobs)));
     jobs.spawn(Job::continuous("sources", &sources, SourceRuntime::read_topics));
+    for job in callbacks.mailbox_jobs() {
+        jobs.spawn(job);
+    }
     let (http, web) = web.finish_startup(Arc::clone(&api.readiness));
     Ok(RunningServers { grpc, http, public, running: [rpc, peer, web].into_iter().chain(world).collect() })
 }
@@ -79,6 +83,7 @@ fn bind_public_listener(
     context: &StartContext,
     api: &NodeApi,
     sources: &Arc<SourceRuntime>,
+    callbacks: &Arc<ProviderCallbacks>,
 ) -> Result<Option<HttpServer>, StartError> {
     let public = &context.config.public;
     let Some(address) = public.listen else { return Ok(None) };
@@ -110,13 +115,7 @@ fn bind_public_listener(
             calls: api.internal_client(),
         }),
         webhooks: Arc::clone(sources) as _,
-        callbacks: Arc::new(ProviderCallbacks {
-            providers: Arc::clone(&api.providers),
-            list: Arc::clone(&api.list),
-            definitions: definitions(),
-            links: api.links.clone(),
-            calls: api.internal_client(),
-        }),
+        callbacks: Arc::clone(callbacks) as _,
     };
     Ok(Some(HttpServer::bind_public(address, crate::http_access(&context.guard), public)?))
 }

@@ -13,6 +13,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_delivery::courier::{CourierParts, NodeCourier};
 use baton_delivery::delivery_health::NationalNumberCounter;
+use baton_delivery::inbound::InboundActivity;
 use baton_delivery::items::{AttachmentDownloader, CatalogItems, CatalogServiceClient};
 use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
@@ -63,6 +64,7 @@ pub(super) async fn start(
     let delivery = ThreadPool::start("delivery", 1).map_err(StartError::Threads)?;
     let capabilities = providers.capabilities();
     let accounts = providers.accounts.clone();
+    let relays = providers.relays.clone();
     let country = context.config.delivery.default_country.clone();
     let keeper = Arc::new(SettingsUpdater::new(Arc::clone(system), capabilities, country));
     definitions.update_before_loading(&keeper);
@@ -78,6 +80,8 @@ pub(super) async fn start(
     let providers = Arc::new(ProviderHealth {
         courier,
         accounts,
+        relays,
+        inbound: InboundActivity::default(),
         reputation: ReputationTracker::default(),
         waiting: Arc::default(),
         rules: Arc::new(FailingRules::new(Arc::clone(definitions), context.clock(), Arc::clone(&context.metrics))),

@@ -44,7 +44,7 @@ fn attempts_are_ordered_and_repeats_without_a_provider_call_are_collapsed() {
     let rows = FjallStore::open(directory.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
     let write = |(number, input): (u64, HistoryInput)| {
         let at = from_millis(i64::try_from(number).unwrap());
-        let input = HistoryRow { number: InputNumber(number), at, version: DefinitionsVersion(1), input };
+        let input = HistoryRow { number: InputNumber(number), at, version: DefinitionsVersion(1), format: None, input };
         RowWrite { key: key::input(&customer, number), value: Some(encode_row(history::VERSION, &input)) }
     };
     rows.write(&(0..).zip(inputs).map(write).collect::<Vec<_>>()).unwrap();

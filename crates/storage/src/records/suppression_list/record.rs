@@ -1,5 +1,6 @@
 //! Encodes the suppression list's record of one address. Layout version 2 adds when each entry became active, and
-//! version 3 adds the changes that came from imports. A row uses the lowest version that can represent it.
+//! version 3 adds the changes that came from imports. Version 4 has the same fields, and marks the address of an erased
+//! customer. A row uses the lowest version that can represent it.
 
 use baton_model::encoding::ByteReader;
 use baton_model::format::DataFormat;
@@ -12,30 +13,38 @@ use crate::records::layout::{
 };
 
 pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
+    let version = if record.is_erased {
+        4
+    } else if record.imports.is_empty() {
+        2
+    } else {
+        3
+    };
     if format < DataFormat::PERSONAL_OPT_OUTS
-        || (record.imports.is_empty() && record.entries.iter().all(|entry| entry.active_since.is_none()))
+        || (version == 2 && record.entries.iter().all(|entry| entry.active_since.is_none()))
     {
         return encode_row(1, record);
     }
-    encode_row_with(if record.imports.is_empty() { 2 } else { 3 }, |out| {
+    encode_row_with(version, |out| {
         record.put(out);
         for entry in &record.entries {
             entry.active_since.put(out);
         }
-        if !record.imports.is_empty() {
+        if version >= 3 {
             record.imports.put(out);
         }
     })
 }
 
 pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadRowError> {
-    let version = if value.first() == Some(&3) { 3 } else { 2 };
+    let version = value.first().map_or(2, |version| *version).clamp(2, 4);
     let take = |input: &mut ByteReader<'_>| {
         let mut record = SuppressionRecord::take(input)?;
         for entry in &mut record.entries {
             entry.active_since = Layout::take(input)?;
         }
-        if version == 3 {
+        record.is_erased = version == 4;
+        if version >= 3 {
             record.imports = Layout::take(input)?;
         }
         Ok(record)
@@ -48,7 +57,7 @@ layout_struct!(ImportedEntry { cause, scope, import, statement, is_touched });
 
 impl Layout for SuppressionRecord {
     fn put(&self, out: &mut Vec<u8>) {
-        let Self { address, entries, seen, imports: _ } = self;
+        let Self { address, entries, seen, imports: _, is_erased: _ } = self;
         address.put(out);
         entries.put(out);
         seen.put(out);
@@ -60,6 +69,7 @@ impl Layout for SuppressionRecord {
             entries: Layout::take(input)?,
             seen: Layout::take(input)?,
             imports: Vec::new(),
+            is_erased: false,
         })
     }
 }
@@ -116,6 +126,7 @@ impl crate::records::tests::generator::Generate for SuppressionRecord {
             entries: Generate::generate(choices),
             seen: Generate::generate(choices),
             imports: Vec::new(),
+            is_erased: false,
         }
     }
 }

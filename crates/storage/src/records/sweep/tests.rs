@@ -122,6 +122,7 @@ fn a_provider_id_from_before_an_erasure_is_deleted_although_the_customer_has_ret
         number: InputNumber(1),
         at,
         version: DefinitionsVersion(1),
+        format: None,
         input: HistoryInput::Returned(RetainedState::default()),
     };
     let id = provider_id_write("sms", "SM1", at, &(finn.clone(), SendId(1)));

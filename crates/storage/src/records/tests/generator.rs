@@ -249,6 +249,7 @@ impl Generate for Profile {
             trait_times: Generate::generate(choices),
             restated_addresses: SmallMap::new(),
             former_addresses: Vec::new(),
+            identity: baton_model::identity::IdentityStatus::Unknown,
             guest: None,
             unsigned: UnsignedValues::default(),
             devices: Generate::generate(choices),

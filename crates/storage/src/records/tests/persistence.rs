@@ -344,7 +344,7 @@ fn index_page_after_a_missing_page_is_ignored() {
     }
     let hole = RowWrite { key: crate::records::legacy::page_key(fixture.customer.id(), 0), value: None };
     fixture.rows.write(&[hole]).unwrap();
-    assert_eq!(fixture.apply_and_check(first).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    assert_eq!(fixture.apply_and_check(first).response, CommandResponse::Ingest(IngestVerdict::Duplicate(None)));
 }
 
 /// The standby cache and a fresh load must agree on which index pages are usable.
@@ -435,7 +435,10 @@ fn message_ids_of_removed_events_are_stored_until_they_expire() {
     let kept = ids(&fixture);
     assert!(kept > 2, "only {kept} ids of removed events are stored");
     fixture.standby = CustomerRows::from_customer(&fixture.customer);
-    assert_eq!(fixture.apply_and_check(all[0].clone()).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    assert_eq!(
+        fixture.apply_and_check(all[0].clone()).response,
+        CommandResponse::Ingest(IngestVerdict::Duplicate(None))
+    );
     fixture.advance_hours(24 * 30);
     fixture.apply_and_check(CustomerCommand::Wake);
     assert_eq!(ids(&fixture), 0);

@@ -142,8 +142,10 @@ impl MergeNode {
                 return Ok(Some(CustomerId::new(&rejection.detail).unwrap()));
             }
             CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) if rejection.reason == ReasonCode::Erased => {}
-            CommandResponse::Ingest(verdict @ (IngestVerdict::Accepted | IngestVerdict::Duplicate)) => {
-                if id != named && verdict == IngestVerdict::Duplicate {
+            CommandResponse::Ingest(
+                verdict @ (IngestVerdict::Accepted | IngestVerdict::Warned(_) | IngestVerdict::Duplicate(_)),
+            ) => {
+                if id != named && matches!(verdict, IngestVerdict::Duplicate(_)) {
                     self.record_case("an event under an alias is a duplicate");
                 }
                 self.cluster().oracle.acknowledged.insert(event.message_id, (named.clone(), event.name));

@@ -74,7 +74,7 @@ impl MergeNode {
 
     async fn handle_call(self, id: CustomerId, call: MergeCall) -> Result<MergeReply, SimCallError> {
         match call {
-            MergeCall::Repair(_) => panic!("only a rebuild makes this call"),
+            MergeCall::Step(_) => panic!("only a rebuild makes this call"),
             MergeCall::Seal { from, .. } if self.has_bug(MergeBug::AbsorbsWithoutSeal) => {
                 Ok(self.read_unsealed(&id, from).await)
             }

@@ -225,7 +225,7 @@ impl SimServer {
 fn event_status(response: &CommandResponse) -> SimEventStatus {
     match response {
         CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_)) => SimEventStatus::Accepted,
-        CommandResponse::Ingest(IngestVerdict::Duplicate) => SimEventStatus::Duplicate,
+        CommandResponse::Ingest(IngestVerdict::Duplicate(_)) => SimEventStatus::Duplicate,
         _ => SimEventStatus::Unknown,
     }
 }

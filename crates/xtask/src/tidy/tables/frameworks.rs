@@ -45,7 +45,10 @@ pub const FRAMEWORKS: &[Framework] = &[
     // journey parses Baton's documents, and importer those of other products. ctl only prints responses.
     row(&["serde-saphyr"],                                         &["baton-journey", "baton-importer", "baton-ctl"]),
     row(&["chrono", "cronexpr", "rrule"],                          &["baton-journey"]),
-    row(&["html5gum", "mrml"],                                     &["baton-templates"]),
+    row(&["mrml"],                                                 &["baton-templates"]),
+    row(&["html5gum"],                                             &["baton-templates", "baton-mail"]),
+    row(&["mail-parser"],                                          &["baton-mail"]),
+    row(&["async-imap"],                                           &["baton-providers"]),
     row(&["age"],                                                  &["baton-backup"]),
     row(&["csv"],                                                  &["baton-wire", "baton-ctl", "baton-files"]),
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),

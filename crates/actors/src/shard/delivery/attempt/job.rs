@@ -221,6 +221,7 @@ impl AttemptJob {
         let attempt = permit.attempt.number;
         let channel = permit.channel.clone();
         let category = permit.category;
+        let journey = Some(permit.journey.clone());
         let device = permit.device.take();
         let tracking = permit.tracking.take();
         let rendered = if let Some(HttpCall { method, url, headers, body }) = permit.call.take() {
@@ -273,6 +274,7 @@ impl AttemptJob {
             epoch,
             attempt,
             customer_id,
+            journey,
             channel,
             category,
             device,

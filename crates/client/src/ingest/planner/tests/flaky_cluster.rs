@@ -70,7 +70,7 @@ impl FlakyCluster {
                     accepted.push(*event);
                     Answered::Unknown(pb::Unknown {})
                 }
-                _ if accepted.contains(event) => Answered::Duplicate(pb::Duplicate {}),
+                _ if accepted.contains(event) => Answered::Duplicate(pb::Duplicate::default()),
                 _ => {
                     accepted.push(*event);
                     Answered::Accepted(pb::Accepted::default())

@@ -55,7 +55,7 @@ pub(super) struct EventImportTally {
     problems: Vec<String>,
     /// Opt-ins of this run that did not reverse an opt-out.
     conflicts: u64,
-    /// Events of this run that were accepted with a warning.
+    /// Events of this run that got a warning.
     warned: u64,
     /// Events whose rows have no time.
     undated: u64,
@@ -99,7 +99,7 @@ impl EventImportTally {
         let (lines, events): (Vec<u64>, Vec<pb::Event>) = batch.events.into_iter().unzip();
         let Some(position) = batch.position else { return Ok(true) };
         self.undated += batch.undated;
-        let outcomes = connection.client().ingest(events).await;
+        let outcomes = connection.client().ingest_with_warnings(events).await;
         let unanswered = self.unanswered;
         for (line, outcome) in lines.iter().zip(outcomes) {
             self.count(*line, outcome)?;
@@ -111,16 +111,14 @@ impl EventImportTally {
         Ok(all_answered)
     }
 
-    fn count(&mut self, line: u64, outcome: Outcome) -> Result<(), CliError> {
+    fn count(&mut self, line: u64, (outcome, warnings): (Outcome, Vec<pb::EventWarning>)) -> Result<(), CliError> {
+        self.warned += u64::from(!warnings.is_empty());
+        for warning in warnings {
+            self.conflicts += u64::from(warning.reason == EventWarning::OPT_OUT_KEPT);
+            self.warn(line, &warning);
+        }
         match outcome {
-            Outcome::Accepted(accepted) => {
-                self.counts.accepted += 1;
-                self.warned += u64::from(!accepted.warnings.is_empty());
-                for warning in accepted.warnings {
-                    self.conflicts += u64::from(warning.reason == EventWarning::OPT_OUT_KEPT);
-                    self.warn(line, &warning);
-                }
-            }
+            Outcome::Accepted(_) => self.counts.accepted += 1,
             Outcome::Duplicate => self.counts.duplicates += 1,
             Outcome::Rejected(pb::Rejected { reason, field, message }) => {
                 self.counts.rejected += 1;

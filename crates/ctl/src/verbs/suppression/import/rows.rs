@@ -1,5 +1,7 @@
 //! The entries in the rows of a file: from Baton's own columns, or from the statuses of another product's export.
 
+use std::collections::BTreeSet;
+
 use baton_files::contacts::{ContactField, ContactFile, ContactSettings, ContactStatus, RowCells};
 use baton_files::{ColumnMapping, ImportOpenError, InputFile};
 use baton_wire::instant;
@@ -101,7 +103,7 @@ impl<'o> SuppressionFile<'o> {
                 self.file.meaning(&own).and_then(name).unwrap_or(own)
             }];
         }
-        let statuses = self.file.statuses(row);
+        let statuses = statuses(&self.file, row);
         // `--cause` overrides only an unsubscribe, because every other cause stops more messages.
         let chosen = |status| self.options.cause.clone().filter(|_| status == ContactStatus::Unsubscribed);
         let mut causes: Vec<_> =
@@ -153,7 +155,7 @@ fn is_contact_list(file: &ContactFile, has_cause: bool) -> Result<bool, CliError
     let is_certain = has_others || file.vendor().is_some();
     let mut unknown = None;
     for row in file.rows().map_err(ImportOpenError::from)?.flatten() {
-        let status = file.statuses(&row).pop_last();
+        let status = statuses(file, &row).pop_last();
         has_opt_outs |= status.is_some_and(|status| status.cause().is_some());
         has_others |= status.is_some_and(|status| status.cause().is_none());
         unknown = unknown.or_else(|| unknown_status(file, &row));
@@ -166,6 +168,13 @@ fn is_contact_list(file: &ContactFile, has_cause: bool) -> Result<bool, CliError
         )),
         _ => Ok(has_others && (has_opt_outs || unknown.is_some() || (is_certain && !has_cause))),
     }
+}
+
+/// The products that export a column of yes and no have no other way to mark an opt-out.
+fn statuses(file: &ContactFile, row: &RowCells) -> BTreeSet<ContactStatus> {
+    let mut statuses = file.statuses(row);
+    statuses.extend((file.vendor().is_some() && file.has_declined(row)).then_some(ContactStatus::Unsubscribed));
+    statuses
 }
 
 fn unknown_status(file: &ContactFile, row: &RowCells) -> Option<String> {

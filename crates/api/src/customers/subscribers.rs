@@ -1,0 +1,206 @@
+//! Says who an address is, and keeps *provisional* customers in step with the real customer who has their address. A
+//! provisional customer has an id that Baton made from the address, for a sign-up or an imported row without an id.
+
+use std::collections::BTreeSet;
+
+use baton_customer::{CustomerIdentity, MergeCause, MergeStep};
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::erasure::RetainedState;
+use baton_model::identity::{IdentityStatus, SubscriberMerging, VISITOR_PREFIX};
+use baton_model::profile::StatedFact;
+use baton_model::suppression::BY_OTHER_ID;
+use baton_model::text_id::CustomerId;
+use baton_ports::errors::ClusterError;
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::events::router::EventRouter;
+use baton_rpc::forward::PeerError;
+use baton_rpc::status::RpcError;
+use baton_storage::records::merges::MergeCall;
+use baton_wire::instant;
+use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::customer_service_server::CustomerService as _;
+use tonic::{Code, Request};
+
+use super::CustomerService;
+use super::addresses::{AddressHolders, INTERNAL_CALL_MAX};
+use crate::events::single::opt_out_event;
+use crate::internal_client::CustomerContactState;
+
+/// A customer who has an address.
+pub(crate) struct Holder {
+    pub(crate) id: CustomerId,
+    pub(crate) email: Option<LookupAddress>,
+    /// The name of their [`IdentityStatus`].
+    identity: String,
+    is_subscribed: bool,
+    /// Their id, and the ids that were merged into it.
+    ids: Vec<String>,
+    /// Whether another known id can be merged into theirs.
+    has_room_for_alias: bool,
+    opt_outs: RetainedState,
+}
+
+impl Holder {
+    pub(crate) fn is_provisional(&self) -> bool {
+        self.identity == IdentityStatus::Provisional.name() || self.is_sender()
+    }
+
+    fn is_sender(&self) -> bool {
+        self.identity == IdentityStatus::Sender.name()
+    }
+
+    /// Whether the customer is provisional, or has their email address as an id. That is so after a service has used a
+    /// subscriber's id, or a guest checkout has absorbed it, and the subscription is still that of the mailbox.
+    pub(crate) fn stands_for_address(&self) -> bool {
+        let is_address = |id: &String| self.email.is_some() && LookupAddress::new(AddressKind::Email, id) == self.email;
+        self.is_provisional() || self.ids.iter().any(is_address)
+    }
+
+    /// Whether this customer has claimed the address of a provisional one.
+    pub(crate) fn claims(&self, other: &Self) -> bool {
+        self.identity == IdentityStatus::Claimed.name() && other.is_provisional() && self.email == other.email
+    }
+
+    fn from_pb(customer: pb::Customer) -> Option<Self> {
+        let known_aliases = customer.aliases.iter().filter(|alias| !alias.customer_id.starts_with(VISITOR_PREFIX));
+        Some(Self {
+            id: customer.customer_id.parse().ok()?,
+            ids: known_aliases
+                .clone()
+                .map(|alias| &alias.customer_id)
+                .chain([&customer.customer_id])
+                .cloned()
+                .collect(),
+            identity: customer.identity.clone(),
+            is_subscribed: customer.subscriptions.iter().any(|stated| stated.value == "subscribed"),
+            has_room_for_alias: known_aliases.count() < CustomerIdentity::KNOWN_ALIASES_MAX,
+            opt_outs: RetainedState {
+                denied: times(&customer.consents, "denied").collect(),
+                unsubscribed: times(&customer.subscriptions, "unsubscribed").collect(),
+                ..RetainedState::default()
+            },
+            email: LookupAddress::from_traits(AddressKind::Email, &CustomerContactState::from(customer).traits),
+        })
+    }
+}
+
+/// Who an address is.
+#[derive(Debug, Clone)]
+pub struct AddressOwner {
+    /// The customer who stands for the address.
+    pub id: CustomerId,
+    /// Whether several real customers have it, who may be different people.
+    pub is_shared: bool,
+}
+
+impl CustomerService {
+    /// This service for calls of its own, which go to other nodes even while it serves a forwarded call.
+    pub(crate) fn for_new_call(&self) -> Self {
+        Self { forwarder: self.forwarder.for_new_call(), ..self.clone() }
+    }
+
+    /// Chooses among the holders of an address. One who has subscriptions comes first, so that the address does not get
+    /// each message twice, and then a provisional one. One who has only written to us comes last.
+    pub(crate) async fn resolve(&self, holders: &AddressHolders) -> Result<Option<AddressOwner>, RpcError> {
+        let ids: Vec<_> = holders.identified().cloned().collect();
+        if ids.len() <= 1 {
+            return Ok(ids.into_iter().next().map(|id| AddressOwner { id, is_shared: false }));
+        }
+        let holders = self.describe(ids).await?;
+        let is_shared = holders.iter().filter(|holder| !holder.is_provisional()).count() > 1;
+        let best = holders
+            .into_iter()
+            .min_by_key(|holder| (!holder.is_subscribed, holder.is_sender(), !holder.is_provisional()));
+        Ok(best.map(|holder| AddressOwner { id: holder.id, is_shared }))
+    }
+
+    /// Reads those of the customers who still exist. An alias gives its primary.
+    pub(crate) async fn describe(&self, ids: Vec<CustomerId>) -> Result<Vec<Holder>, RpcError> {
+        let mut holders: Vec<Holder> = Vec::new();
+        for id in ids {
+            let request = pb::GetCustomerRequest { customer_id: id.to_string(), overview: true, ..Default::default() };
+            let holder = match self.for_new_call().get(Request::new(request)).await {
+                Ok(customer) => Holder::from_pb(customer.into_inner()),
+                Err(status) if status.code() == Code::NotFound => None,
+                Err(status) => return Err(PeerError::Remote(Box::new(status)).into()),
+            };
+            holders.extend(holder.filter(|holder| holders.iter().all(|known| known.id != holder.id)));
+        }
+        Ok(holders)
+    }
+
+    /// Gives a customer's opt-outs to the holders who stand for one of their addresses. If the setting allows, it also
+    /// begins to merge the provisional ones whose address the customer has claimed.
+    pub(crate) async fn link_subscribers(&self, id: &CustomerId, holders: &[AddressHolders]) -> Result<(), RpcError> {
+        let mut others = other_holders(id, holders);
+        if others.is_empty() {
+            return Ok(());
+        }
+        let Some(customer) = self.describe(vec![id.clone()]).await?.pop() else { return Ok(()) };
+        if customer.opt_outs.statements("").next().is_none() {
+            others.retain(CustomerId::may_be_provisional);
+        }
+        let settings = self.system.topology().merge.clone();
+        for other in self.describe(others).await? {
+            self.pass_on_opt_outs(&customer, &other).await?;
+            let is_allowed = settings.subscribers == SubscriberMerging::On
+                && customer.has_room_for_alias
+                && !settings.is_blocked(&customer.id)
+                && !settings.is_blocked(&other.id);
+            if is_allowed && customer.claims(&other) {
+                let by = AuditActor::component("merge_subscribers").owner()?;
+                let cause =
+                    MergeCause::Operator { by, reason: "this id has claimed the subscriber's address".to_owned() };
+                self.call(&customer.id, &MergeCall::Step(MergeStep::Claim { secondary: other.id, cause })).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Each opt-out keeps its time, so a customer who has subscribed since then stays subscribed.
+    pub(super) async fn pass_on_opt_outs(&self, from: &Holder, to: &Holder) -> Result<(), RpcError> {
+        if !to.stands_for_address() || from.id == to.id {
+            return Ok(());
+        }
+        let events = from.opt_outs.statements("").map(|opt_out| {
+            let source = format!("{BY_OTHER_ID}, {}", opt_out.at);
+            IngestEvent { customer: to.id.clone(), event: opt_out_event(&StatedFact { source, ..opt_out }) }
+        });
+        self.ingest_anywhere(events.collect()).await
+    }
+
+    /// Ingests events for customers of any shard, and fails if one must be repeated.
+    pub(crate) async fn ingest_anywhere(&self, events: Vec<IngestEvent>) -> Result<(), RpcError> {
+        let router = EventRouter { local: self.events.clone(), forwarder: self.forwarder.for_new_call() };
+        let outcomes =
+            router.ingest(events, ParkedEventPolicy::Store, CallDeadline::after(INTERNAL_CALL_MAX)).await.results;
+        if outcomes.iter().any(|outcome| matches!(outcome, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
+            return Err(ClusterError::unavailable("a shard is busy, or its leader is changing").into());
+        }
+        Ok(())
+    }
+}
+
+/// The identified holders of some addresses, except one customer.
+pub(crate) fn other_holders(id: &CustomerId, holders: &[AddressHolders]) -> Vec<CustomerId> {
+    let others: BTreeSet<_> =
+        holders.iter().flat_map(AddressHolders::identified).filter(|other| *other != id).collect();
+    others.into_iter().cloned().collect()
+}
+
+/// A household shares a phone, so a number stands only for the subscriber whose id was made from it.
+pub(super) fn narrow_to_subscriber(address: &LookupAddress, mut holders: AddressHolders) -> AddressHolders {
+    holders.0.retain(|id| address.kind() == AddressKind::Email || id.as_str().starts_with('+'));
+    holders
+}
+
+/// The subject and the time of each statement with this value.
+fn times<Id: std::str::FromStr>(
+    statements: &[pb::Statement],
+    value: &str,
+) -> impl Iterator<Item = (Id, jiff::Timestamp)> {
+    let selected = statements.iter().filter(move |stated| stated.value == value);
+    selected.filter_map(|stated| Some((stated.subject.parse().ok()?, instant::from_pb(stated.time?).ok()?)))
+}

@@ -1,0 +1,96 @@
+//! Infers from its cells whether a column has numbers, dates or times.
+
+use jiff::civil::Time;
+use jiff::tz::TimeZone;
+use serde_json::Value;
+
+use super::number::{self, CellNumber};
+use super::time::{self, CellTime, CellTimeError};
+use super::{CellType, ColumnEvidence, DayOrder, DecimalSign, is_non_text_null_marker, scalar_text, trimmed};
+
+/// A longer number is an id, and a double would not hold it.
+const DIGITS_MAX: usize = 15;
+
+/// After this many cells, a column that is mostly text is not examined further.
+const TEXTS_MAX: u64 = 100;
+
+/// What the cells of a column have been so far.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct TypeInference {
+    numbers: u64,
+    dates: u64,
+    texts: u64,
+    has_times: bool,
+    /// A cell has a leading zero, plus sign or apostrophe, as codes and phone numbers do.
+    has_codes: bool,
+    has_ambiguous_date: bool,
+    ambiguous_sign: Option<DecimalSign>,
+    evidence: ColumnEvidence,
+}
+
+impl TypeInference {
+    pub(crate) fn add(&mut self, cell: &Value) {
+        if self.has_codes || self.texts > TEXTS_MAX + self.numbers + self.dates {
+            return;
+        }
+        let text = scalar_text(cell).unwrap_or_default();
+        let text = trimmed(&text);
+        if is_non_text_null_marker(text) {
+            return;
+        }
+        if let Some(time) = parse_date(text) {
+            self.dates += 1;
+            self.has_times |= !matches!(time, CellTime::Local { time: None | Some(Time::MIN), zone: None, .. });
+            self.has_ambiguous_date |= time.date(None, Some(&TimeZone::UTC)) == Err(CellTimeError::AmbiguousOrder);
+            self.evidence.add(cell, CellType::Date(None));
+        } else if is_code(text) {
+            self.has_codes = true;
+        } else if let Some(number) =
+            number::parse(text).filter(|_| !text.contains(|sign: char| sign.is_alphabetic() || sign == '%'))
+        {
+            self.numbers += 1;
+            if let CellNumber::Ambiguous { sign, .. } = number {
+                self.ambiguous_sign = Some(sign);
+            }
+            self.evidence.add(cell, CellType::Number(None));
+        } else {
+            self.texts += 1;
+        }
+    }
+
+    /// The type of at least nine in ten cells, with the format that they imply or else the given one. The second value
+    /// is whether a cell needs a format that is not known.
+    pub(crate) fn result(&self, order: Option<DayOrder>, assumes_decimal_point: bool) -> Option<(CellType, bool)> {
+        let prevails =
+            |count: u64| !self.has_codes && count > 0 && 10 * count >= 9 * (self.numbers + self.dates + self.texts);
+        if prevails(self.numbers) {
+            let assumed = self.ambiguous_sign.filter(|sign| assumes_decimal_point && *sign == DecimalSign::Point);
+            let sign = self.evidence.decimal().or(assumed);
+            return Some((CellType::Number(sign), sign.is_none() && self.ambiguous_sign.is_some()));
+        }
+        let order = self.evidence.or_order(order).order();
+        let cell_type = if self.has_times { CellType::Time(order) } else { CellType::Date(order) };
+        prevails(self.dates).then_some((cell_type, order.is_none() && self.has_ambiguous_date))
+    }
+}
+
+/// Whether a text is a date or a time, and could not just as well be a number or a version.
+pub(crate) fn is_date(text: &str) -> bool {
+    parse_date(text).is_some()
+}
+
+fn parse_date(text: &str) -> Option<CellTime> {
+    let groups = || text.split(|sign: char| !sign.is_ascii_digit()).filter(|digits| !digits.is_empty());
+    let has_year =
+        groups().any(|digits| digits.len() == 4) || groups().all(|digits| digits.len() == 2) || text.contains('/');
+    (has_year && groups().count() > 1 && text.parse::<f64>().is_err()).then(|| time::parse(text))?
+}
+
+fn is_code(text: &str) -> bool {
+    let has_digits_after = |prefix: &str| {
+        text.strip_prefix(prefix).is_some_and(|rest| rest.starts_with(|sign: char| sign.is_ascii_digit()))
+    };
+    let is_zero_date = text.starts_with("0000-00");
+    (!is_zero_date && ["0", "+", "'", "=\""].into_iter().any(has_digits_after))
+        || (text.len() > DIGITS_MAX && text.bytes().all(|byte| byte.is_ascii_digit()))
+}

@@ -1,0 +1,107 @@
+//! Recognises columns that look like permission, although no mapping knows them. Until the user has decided about such
+//! a column, the rows that it may mark as a no get no consent.
+
+use super::ContactStatus;
+use super::vendor::fold;
+
+/// A header with one of these parts is about being contacted.
+#[rustfmt::skip]
+const SUBJECTS: [&str; 20] = [
+    "mail", "subscri", "optin", "optedin", "consent", "marketing", "newsletter", "permission", "promo", "advertis",
+    "tocontact", "cancontact", "contactable", "communicat", "confirmed", "gdpr", "werbung", "einwillig", "abonn",
+    "nieuwsbrief",
+];
+
+/// Under a header with one of these parts, a yes or a date marks those who must get nothing.
+#[rustfmt::skip]
+const REFUSALS: [&str; 18] = [
+    "unsub", "optout", "optedout", "donot", "dontcontact", "dnc", "blacklist", "blocklist", "blocked", "suppress",
+    "bounce", "complain", "spam", "disabled", "abgemeld", "widerspruch", "désinscri", "désabonn",
+];
+
+/// Under a header that has only these words, a yes is an agreement.
+#[rustfmt::skip]
+const AGREEMENT_WORDS: [&str; 52] = [
+    "accept", "accepted", "accepts", "agreed", "allow", "allowed", "allows", "at", "can", "communications", "confirmed",
+    "consent", "consented", "contact", "contactable", "date", "e", "email", "emails", "enabled", "for", "gdpr", "given",
+    "has", "in", "is", "list", "mail", "mailing", "marketing", "newsletter", "newsletters", "ok", "opt", "opted",
+    "optin", "permission", "preference", "promotions", "receive", "send", "sms", "state", "status", "subscribe",
+    "subscribed", "subscriber", "subscription", "text", "to", "wants", "whatsapp",
+];
+
+/// How a column may say no.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PermissionHint {
+    /// By anything but a yes or a date, as in `marketing_opt_in`.
+    Agreement,
+    /// By anything but a no or an empty cell, as in `email_disabled`.
+    Refusal,
+    /// By a word such as `unsubscribed`, among values that are about something else.
+    Words,
+    /// By a yes or by a no, as in `newsletter_paused`, because the header's words are not known.
+    Unclear,
+}
+
+/// A cell, as far as it bears on permission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PermissionValue {
+    Empty,
+    Answer(bool),
+    Status(ContactStatus),
+    Date,
+    Number,
+    Address,
+    Other,
+}
+
+impl PermissionHint {
+    /// Judges a column by its header and by some of its values.
+    pub(super) fn of(header: &str, values: &[PermissionValue]) -> Option<Self> {
+        let folded = fold(header);
+        let words = words(header);
+        let has = |parts: &[&str]| parts.iter().any(|part| folded.contains(part));
+        let has_word = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
+        let is_data = values.contains(&PermissionValue::Address) || values.contains(&PermissionValue::Number);
+        let has_answers = !is_data
+            && values.iter().any(|value| matches!(value, PermissionValue::Answer(_) | PermissionValue::Status(_)));
+        let is_agreement = words.iter().all(|word| AGREEMENT_WORDS.contains(&word.as_str()));
+        let has_subject = has(&SUBJECTS) || has_word(&["sms", "whatsapp"]);
+        if values.is_empty() || has_word(&["verified", "soft", "url", "link", "token", "id", "call", "track", "push"]) {
+            None
+        } else if has(&REFUSALS) {
+            let is_negated = has_word(&["not", "never"]) && !has(&["donot"]);
+            Some(if is_negated { Self::Unclear } else { Self::Refusal })
+        } else if has_subject
+            && is_agreement
+            && (has_answers || (!is_data && (words.len() > 1 || has(&["consent", "permission", "marketing"]))))
+        {
+            Some(Self::Agreement)
+        } else if has_subject && has_answers {
+            Some(Self::Unclear)
+        } else {
+            values.iter().any(|value| Self::Words.may_be_no(*value)).then_some(Self::Words)
+        }
+    }
+
+    pub(super) fn may_be_no(self, value: PermissionValue) -> bool {
+        use PermissionValue::{Answer, Date, Empty, Status};
+        match self {
+            Self::Agreement => !matches!(value, Answer(true) | Status(ContactStatus::Subscribed) | Date),
+            Self::Refusal => !matches!(value, Answer(false) | Empty),
+            Self::Words => matches!(value, Status(status) if status.cause().is_some()),
+            Self::Unclear => value != Status(ContactStatus::Subscribed),
+        }
+    }
+}
+
+/// The words of a header in lower case, also of `hasOptedIn`.
+pub(super) fn words(header: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for sign in header.replace("WhatsApp", "Whatsapp").chars() {
+        if sign.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(if sign.is_alphanumeric() { sign } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}

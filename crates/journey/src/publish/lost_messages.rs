@@ -1,0 +1,78 @@
+//! Warnings about documents under which messages would be missing, late or sent to a person who cannot opt out.
+
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::send::Category;
+use baton_model::taxonomy::ChannelKind;
+
+use crate::binding::ValueBinding;
+use crate::definitions::Definitions;
+use crate::error::DocumentReporter;
+use crate::journey::Journey;
+use crate::step::{JourneyStep, StepKind};
+use crate::text::node::YamlNode;
+use crate::text::path::DocumentPath;
+
+/// Reports a journey that ignores a second event while the customer is still enrolled, although it probably needs it.
+pub(super) fn ignored_events(journey: &Journey, reporter: &mut DocumentReporter<'_>) {
+    let is_keyless = journey.entry.is_keyless_event();
+    let waits_for_date = journey.steps.iter().filter_map(JourneyStep::date_reads).any(|reads| reads.context);
+    let message = if is_keyless && journey.has_digest() {
+        "the digest gets only one item, because a customer can be enrolled only once without a key: add \
+         the item's id, as in `key: event.properties.id`"
+    } else if !journey.reentry.is_default {
+        return;
+    } else if is_keyless && journey.category == Category::Transactional && !journey.runs_for_each_event() {
+        "a second event gets no message while the first one waits: add a `key` such as `event.properties.id`, or \
+         `reentry: {on_duplicate_key: ignore}` if this is intended"
+    } else if waits_for_date && !journey.entry.events.is_empty() {
+        "an event with a new date is ignored while the journey waits for the old one: add \
+         `reentry: {on_duplicate_key: restart}`, or `ignore` if the date never changes"
+    } else {
+        return;
+    };
+    reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("entry"), message);
+}
+
+/// Reports messages that reach other people than the customer, with no unsubscribe link or with the customer's.
+pub(super) fn other_recipients(journey: &Journey, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
+    for (index, step) in journey.steps.iter().enumerate() {
+        let StepKind::Message(message) = &step.kind else { continue };
+        let email = set.templates.get(&message.template).map(|template| &template.content.email);
+        let has_copies = email.is_some_and(|email| !email.cc.is_empty() || !email.bcc.is_empty());
+        let has_topic = message.topic.is_some() || journey.topic.is_some();
+        let (field, problem) = match (&message.to, journey.category) {
+            (Some(ValueBinding::Expression(_)), Category::Marketing) => (
+                "to",
+                "this marketing message goes to a person who has not consented, and has no unsubscribe link: remove \
+                 `to`, or move a note for your own staff to a `service` journey",
+            ),
+            (None, Category::Marketing | Category::Service) if has_copies && has_topic => (
+                "template",
+                "a copy contains the customer's unsubscribe link, so its reader can unsubscribe them: replace `cc` \
+                 and `bcc` by a second step with `to`",
+            ),
+            _ => continue,
+        };
+        let path = DocumentPath::root().field("steps").item(index).field("message").field(field);
+        reporter.add_coded(DiagnosticCode::LikelyMistake, &path, problem);
+    }
+}
+
+/// Reports quiet hours that apply to an inbox only because they name no channels.
+pub(super) fn quiet_inbox(policy: &YamlNode, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
+    let Some(inbox) = set.taxonomy.channels.values().find(|channel| channel.kind == ChannelKind::Inbox) else { return };
+    for (index, check) in policy.get("checks").map(YamlNode::items).unwrap_or_default().iter().enumerate() {
+        if check.get("quiet_hours").is_some_and(|hours| hours.get("channels").is_none()) {
+            let message = format!(
+                "quiet hours also keep the inbox `{}` empty, although it disturbs nobody: list the `channels` that \
+                 they apply to",
+                inbox.id
+            );
+            reporter.add_coded(
+                DiagnosticCode::LikelyMistake,
+                &DocumentPath::root().field("checks").item(index),
+                message,
+            );
+        }
+    }
+}

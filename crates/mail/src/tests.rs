@@ -1,0 +1,137 @@
+//! Tests of reading emails as mail servers and clients write them.
+
+use super::*;
+
+const SEND: &str = "0123456789abcdef0123456789abcdef";
+
+fn report(raw: &str) -> EmailReport {
+    match read(raw.replace('\n', "\r\n").as_bytes()) {
+        Some(ReceivedEmail::Report(report)) => report,
+        _ => panic!("not a report: {raw}"),
+    }
+}
+
+fn reply(raw: &[u8]) -> EmailReply {
+    match read(raw) {
+        Some(ReceivedEmail::Reply(reply)) => reply,
+        _ => panic!("not a reply: {}", String::from_utf8_lossy(raw)),
+    }
+}
+
+fn multipart(kind: &str, parts: &[&str]) -> String {
+    format!(
+        "Content-Type: multipart/{kind}; boundary={kind}\n\n--{kind}\n{}\n--{kind}--\n",
+        parts.join(&format!("\n--{kind}\n"))
+    )
+}
+
+fn notification(fields: &str) -> String {
+    let status = format!("Content-Type: message/delivery-status\n\nReporting-MTA: dns; mx.example\n\n{fields}");
+    let original = format!("Content-Type: text/rfc822-headers\n\nMessage-ID:\n <{SEND}.a-B_c@shop.example>");
+    format!("From: MAILER-DAEMON@mx.example\n{}", multipart("report", &["\nSorry.", &status, &original]))
+}
+
+fn outcomes(report: &EmailReport) -> Vec<(&str, RecipientOutcome)> {
+    report.recipients.iter().map(|status| (status.addresses[0].as_str(), status.outcome)).collect()
+}
+
+#[test]
+fn only_a_missing_mailbox_or_domain_is_dead() {
+    use RecipientOutcome::{DeadAddress, Delayed, Undelivered};
+    for (action, status, diagnostic, expected) in [
+        ("failed", "5.1.1", "550 5.1.1 <a@b.example>: Recipient address rejected", DeadAddress),
+        ("failed", "5.0.0", "550 No such user here", DeadAddress),
+        ("failed", "5.4.4", "Host or domain name not found", DeadAddress),
+        ("failed", "5.2.2", "552 Mailbox unavailable: over quota", Undelivered),
+        ("failed", "5.1.1", "550 5.1.1 Your IP is on a spam blocklist", Undelivered),
+        ("failed", "5.7.1", "550 No such user, or the sender is not allowed", Undelivered),
+        ("failed", "4.4.7", "451 No such user, try later", Undelivered),
+        ("failed", "5.0.0", "550 See https://help.example/no-such-user", Undelivered),
+        ("failed", "5.0.0", "550 Your domain does not exist; client host rejected", Undelivered),
+        ("delayed", "4.2.0", "451 No such user", Delayed),
+    ] {
+        let fields = format!(
+            "Final-Recipient: rfc822; a@b.example\nAction: {action}\nStatus: {status}\nDiagnostic-Code: smtp; {diagnostic}"
+        );
+        let report = report(&notification(&fields));
+        assert_eq!(outcomes(&report), [("a@b.example", expected)], "{diagnostic}");
+        assert_eq!(report.references, ["a-B_c"]);
+    }
+}
+
+#[test]
+fn each_recipient_has_its_own_outcome() {
+    let expected = [("a@b.example", RecipientOutcome::DeadAddress), ("c@b.example", RecipientOutcome::Undelivered)];
+    let [dead, full] = [("a", "5.1.1"), ("c", "5.2.2")]
+        .map(|(user, status)| format!("Final-Recipient: rfc822; {user}@b.example\nAction: failed\nStatus: {status}"));
+    for separator in ["\n\n", "\n"] {
+        assert_eq!(outcomes(&report(&notification(&[&*dead, &full].join(separator)))), expected);
+    }
+    let prose = format!(
+        "From: Mailer-Daemon@mx.example\nTo: bounces+{SEND}0123456789ABCDEF0123@shop.example\n\n\
+         <a@b.example>:\n550 No such user\n\n<c@b.example>:\n552 The mailbox is full\n\n\
+         --- Below is a copy of the message.\n\nSubject: No such user"
+    );
+    let prose = report(&prose);
+    assert_eq!(outcomes(&prose), expected);
+    assert_eq!(prose.short_reference, Some(format!("{SEND}0123456789abcdef0123")));
+}
+
+#[test]
+fn a_feedback_report_is_a_complaint_unless_its_type_says_otherwise() {
+    for (kind, expected) in [("abuse", 1), ("not-spam", 0), ("auth-failure", 0)] {
+        let fields =
+            format!("Content-Type: message/feedback-report\n\nFeedback-Type: {kind}\nOriginal-Rcpt-To: <a@b.example>");
+        let original = format!("Content-Type: message/rfc822\n\nMessage-ID: <{SEND}.ref@shop.example>\n\nHello");
+        let report = report(&format!("From: fbl@b.example\n{}", multipart("report", &[&fields, &original])));
+        assert_eq!(outcomes(&report), vec![("a@b.example", RecipientOutcome::Complaint); expected], "{kind}");
+        assert_eq!(report.references, ["ref"]);
+    }
+}
+
+#[test]
+fn a_person_who_writes_of_a_failed_delivery_is_not_a_bounce() {
+    let read =
+        reply(b"From: ada@b.example\nSubject: Undeliverable\n\nMy parcel could not be delivered: 550 no such user.");
+    assert!(!read.is_automatic);
+    let bounce = "Content-Type: message/delivery-status\n\nFinal-Recipient: rfc822; a@b.example\nAction: failed";
+    let forwarded = format!("From: ada@b.example\n{}", multipart("mixed", &["\nCancel order 77", bounce]));
+    assert_eq!(reply(forwarded.as_bytes()).text, "Cancel order 77");
+    for header in ["Auto-Submitted: auto-replied", "Return-Path: <>", "Subject: Automatic reply: Tea"] {
+        assert!(reply(format!("From: ada@b.example\n{header}\n\nI am away.").as_bytes()).is_automatic, "{header}");
+    }
+}
+
+#[test]
+fn a_reply_keeps_its_words_and_the_names_of_its_files() {
+    let html = "Content-Type: text/html; charset=iso-8859-1\nContent-Transfer-Encoding: quoted-printable\n\n\
+                <style>p {}</style><p>Gr=FC=DFe &amp; <a href=3D\"https://b.example/\">this</a></p><blockquote>Tea?</blockquote>";
+    let file =
+        "Content-Type: image/png; name=\"=?utf-8?q?Sch=C3=A4den.png?=\"\nContent-Transfer-Encoding: base64\n\nAAAA";
+    let with = |body: &str| {
+        let separator = "From ada@b.example Mon Jan  5 09:00:00 2026";
+        reply(format!("{separator}\nFrom: Ada <ada@b.example>\n{}", multipart("mixed", &[body, file])).as_bytes())
+    };
+    let html_only = with(html);
+    assert_eq!(html_only.text, "Grüße & this (https://b.example/)\n> Tea?");
+    assert_eq!((html_only.from.as_str(), html_only.attachments), ("ada@b.example", vec!["Schäden.png".to_owned()]));
+    assert_eq!(with(&multipart("alternative", &["\nPlain", html])).text, "Plain");
+    assert!(with(&multipart("alternative", &["\n ", html])).text.starts_with("Grüße"));
+}
+
+#[test]
+fn size_parts_and_nesting_are_bounded() {
+    let level = |depth| format!("Content-Type: multipart/mixed; boundary=b{depth}\n\n--b{depth}\n");
+    let nested = (0..10_000).map(level).collect::<Vec<_>>().concat();
+    assert!(reply(format!("From: a@b.example\n{nested}\nDeep").as_bytes()).text.len() <= 1 << 20);
+    let files = multipart("mixed", &vec!["Content-Type: image/png\n\nx"; 10_000]);
+    assert_eq!(reply(format!("From: a@b.example\n{files}").as_bytes()).attachments.len(), 100);
+    assert_eq!(reply(format!("From: a@b.example\n\n{}", "x".repeat(2 << 20)).as_bytes()).text.len(), (1 << 20) - 1);
+    assert!(read(b"").is_none() && read(b"{\"event\": \"bounce\"}").is_none());
+}
+
+#[test]
+fn encoded_message_ids_are_decoded() {
+    let read = reply(b"From: a@b.example\nIn-Reply-To: =?utf-8?q?=3Cfirst=2E?=\n =?utf-8?q?half=40b=3E?=\n\nHello");
+    assert_eq!(read.headers[1].1, "<first.half@b>");
+}

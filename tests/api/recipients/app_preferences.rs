@@ -1,0 +1,50 @@
+//! Preferences as JSON, under an inbox key.
+
+use serde_json::{Value, json};
+use tests::curl::{CurlResponse, curl, public_address};
+
+use super::fixture::{RecipientFixture, consent, traits};
+
+async fn key(shop: &RecipientFixture, preferences: bool) -> String {
+    let created = shop.call("Inbox/CreateKey", &json!({"customer_id": "ada", "preferences": preferences})).await;
+    created["inbox_key"].as_str().unwrap().to_owned()
+}
+
+async fn call(shop: &RecipientFixture, key: &str, change: Option<Value>) -> CurlResponse {
+    let url = format!("http://{}/inbox/preferences", public_address(shop.cluster.node(1).log()));
+    let body = change.map(|change| change.to_string());
+    let mut words = vec![url.as_str(), "--oauth2-bearer", key];
+    words.extend(body.iter().flat_map(|body| ["--json", body]));
+    curl(&words, b"").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_shows_and_changes_what_the_customer_receives() {
+    let shop = RecipientFixture::start("---\n{kind: Topic, id: staff, default: unsubscribed, hidden: true}").await;
+    shop.join("ada").await;
+    assert_eq!(call(&shop, &key(&shop, false).await, None).await.status, 401);
+    let key = key(&shop, true).await;
+    let check = async |is_subscribed: bool| {
+        let offers =
+            json!({"id": "offers", "name": "Offers", "description": "", "subscribed": is_subscribed, "channels": []});
+        assert_eq!(call(&shop, &key, None).await.json(), json!({"topics": [offers]}));
+        assert_eq!(shop.trigger("ada", "offer-email").await.len(), usize::from(is_subscribed));
+    };
+    check(true).await;
+
+    // The address opts out under another id, which Ada's profile does not show.
+    shop.ingest([traits("twin", &json!({"email": "ada@example.org"})), consent("twin", "granted")]).await;
+    shop.follow(&shop.trigger("twin", "offer-email").await[0], Some("List-Unsubscribe=One-Click")).await;
+    check(false).await;
+    for (change, status, is_subscribed) in [
+        (json!({"topics": {"offers": true}}), 200, true),
+        (json!({"topics": {"offers": false, "staff": true}}), 400, false),
+        (json!({"topics": {"offers": true}}), 200, true),
+        (json!({"unsubscribe_all": true}), 200, false),
+    ] {
+        assert_eq!(call(&shop, &key, Some(change)).await.status, status);
+        check(is_subscribed).await;
+    }
+    shop.operator.run("customer erase ada --reason asked").await;
+    assert_eq!(call(&shop, &key, None).await.status, 401);
+}

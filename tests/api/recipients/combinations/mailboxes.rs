@@ -1,0 +1,146 @@
+//! A subscriber and an account with the same address, each opt-out route under the account's id, and what happens next.
+//! A split and a `kill -9` come before that. Judged by the copies of a newsletter that each mailbox gets.
+
+use std::collections::BTreeMap;
+
+use futures::{StreamExt, stream};
+use serde_json::json;
+use tests::waiting::eventually;
+
+use super::{CONCURRENCY, Case, Change, OptOutRoute, ROUTES};
+use crate::recipients::fixture::{RecipientFixture, consent, traits, unique};
+use crate::recipients::subscribers::{FORM, NEWSLETTER};
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Beginning {
+    ImportThenEvent,
+    ImportThenImportedId,
+    FormThenEvent,
+    EventThenImport,
+    EventThenForm,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Sequel {
+    RepeatedImport,
+    UnconfirmedSignUp,
+    ErasureAndRepeatedImport,
+}
+
+#[derive(Debug)]
+struct Mailbox {
+    account: Case,
+    beginning: Beginning,
+    sequel: Sequel,
+}
+
+impl Mailbox {
+    /// This model shares no code with Baton.
+    fn copies(&self, is_merging: bool) -> u64 {
+        let is_one_customer =
+            is_merging || matches!(self.beginning, Beginning::EventThenImport | Beginning::EventThenForm);
+        match (self.account.route, self.sequel) {
+            (_, Sequel::ErasureAndRepeatedImport) => 0,
+            (OptOutRoute::None, _) => 2 - u64::from(is_one_customer),
+            _ => 0,
+        }
+    }
+
+    async fn begin(&self, shop: &RecipientFixture, is_merging: bool) {
+        let Case { id, address, .. } = &self.account;
+        let identify = async || shop.ingest([traits(id, &json!({"email": address.to_uppercase()}))]).await;
+        if matches!(self.beginning, Beginning::EventThenImport | Beginning::EventThenForm) {
+            identify().await;
+        }
+        if matches!(self.beginning, Beginning::FormThenEvent | Beginning::EventThenForm) {
+            shop.sign_up(address).await;
+        } else {
+            shop.import_subscriber(address, "").await;
+        }
+        if self.beginning == Beginning::ImportThenImportedId {
+            let problem = shop.import_subscriber(address, id).await["problem"].take();
+            assert_eq!(problem.is_null(), is_merging, "{problem}");
+        }
+        if self.beginning != Beginning::ImportThenImportedId || !is_merging {
+            identify().await;
+        }
+        shop.ingest([consent(id, "granted")]).await;
+        self.account.opt_out(shop).await;
+    }
+
+    async fn go_on(&self, shop: &RecipientFixture) {
+        let Case { id, address, .. } = &self.account;
+        if self.sequel == Sequel::ErasureAndRepeatedImport {
+            assert!(shop.erase(id).await.remaining_customers.is_empty(), "{self:?}");
+        }
+        if self.sequel == Sequel::UnconfirmedSignUp {
+            shop.submit_form(address).await;
+        } else {
+            shop.import_subscriber(address, "").await;
+        }
+    }
+}
+
+fn mailboxes() -> Vec<Mailbox> {
+    use Beginning::{EventThenForm, EventThenImport, FormThenEvent, ImportThenEvent, ImportThenImportedId};
+    let mut all = Vec::new();
+    for route in ROUTES.into_iter().filter(|route| *route != OptOutRoute::Stop) {
+        for beginning in [ImportThenEvent, ImportThenImportedId, FormThenEvent, EventThenImport, EventThenForm] {
+            for sequel in [Sequel::RepeatedImport, Sequel::UnconfirmedSignUp, Sequel::ErasureAndRepeatedImport] {
+                let id = unique();
+                let address = format!("{id}@example.org");
+                let account = Case { channel: "email", route, changes: [Change::None; 2], id, address };
+                all.push(Mailbox { account, beginning, sequel });
+            }
+        }
+    }
+    all
+}
+
+async fn check(setting: &str) {
+    let is_merging = setting == "on";
+    let settings = format!(
+        "cluster.merge_subscribers = '{setting}'
+        delivery.bounces_percent_max = 100
+        delivery.complaints_percent_max = 100"
+    );
+    let mut shop = RecipientFixture::with_settings(&settings, FORM).await;
+    let mailboxes = mailboxes();
+    stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.begin(&shop, is_merging))).await;
+    shop.crash().await;
+    shop.operator.run("cluster split --to-count 4 --wait").await;
+    stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.go_on(&shop))).await;
+
+    let twice = mailboxes.iter().filter(|mailbox| mailbox.copies(is_merging) == 2).count();
+    let mut request = json!({"journey": "news", "files": [{"name": "news.yaml", "text": NEWSLETTER}]});
+    let audience = loop {
+        let mut page = shop.call("Journey/GetAudience", &request).await;
+        request["page_token"] = page["next_page_token"].take();
+        if request["page_token"].is_null() {
+            break page;
+        }
+    };
+    assert_eq!(audience["duplicate_addresses"][0]["count"].as_u64().unwrap_or_default(), twice as u64);
+
+    shop.operator.apply(NEWSLETTER).await;
+    let has_finished = async || shop.operator.run("broadcast list").await.contains("finished").then_some(());
+    eventually("the newsletter has gone out", has_finished).await;
+    let mut copies = BTreeMap::<_, u64>::new();
+    for message in shop.received_so_far("news") {
+        *copies.entry(message.to.to_lowercase()).or_default() += 1;
+    }
+    let is_wrong =
+        |it: &&Mailbox| copies.get(&it.account.address).copied().unwrap_or_default() != it.copies(is_merging);
+    let wrong: Vec<_> = mailboxes.iter().filter(is_wrong).collect();
+    assert!(wrong.is_empty(), "{wrong:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mailbox_gets_one_copy_and_nothing_after_a_no() {
+    check("on").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_merging_a_mailbox_still_gets_nothing_after_a_no() {
+    check("off").await;
+}

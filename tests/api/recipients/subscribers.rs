@@ -1,0 +1,166 @@
+//! Who can claim a subscriber's address, and what a subscriber has agreed to.
+
+use baton_wire::pb::v1 as pb;
+use futures::future::join_all;
+use jiff::SignedDuration;
+use serde_json::{Value, json};
+use tests::curl::{curl, public_address};
+use tests::waiting::{eventually, now};
+
+use super::fixture::{RecipientFixture, consent, event, subscription, traits, unique};
+
+pub(super) const FORM: &str = "---
+{kind: Template, id: confirm, subject: Confirm, text: '{{ context.email }} {{ message.confirm_url }}'}
+---
+{kind: Journey, id: form, category: transactional, entry: {api: true}, steps: [
+  {id: ask, message: {channel: email, template: confirm, confirm: {purpose: ads, topic: offers, form: true}}}]}
+";
+
+pub(super) const NEWSLETTER: &str = "
+{kind: Template, id: news, subject: News, text: 'news {{ unsubscribe_url }}'}
+---
+{kind: Journey, id: news, category: marketing, topic: offers, purpose: ads, entry: {schedule: {at: now}},
+  steps: [{id: send, message: {channel: email, template: news}}]}
+";
+
+impl RecipientFixture {
+    /// Returns the contact's result.
+    pub async fn import_subscriber(&self, email: &str, id: &str) -> Value {
+        let contacts = [json!({"email": email, "customer_id": id, "subscribed": true})];
+        let request = json!({"contacts": contacts, "topics": ["offers"], "name": "list.csv", "by": "sam"});
+        self.call("Contact/Import", &request).await["results"][0].take()
+    }
+
+    pub async fn submit_form(&self, email: &str) {
+        let url = format!("http://{}/sign-up/offers", public_address(self.cluster.node(1).log()));
+        let visitor = format!("x-forwarded-for: 2001:db8:{}::1", &unique()[3..]);
+        assert_eq!(curl(&[&url, "-H", &visitor, "--data", &format!("email={email}")], b"").await.status, 200);
+    }
+
+    /// Submits the form, and confirms with a double click.
+    pub async fn sign_up(&self, email: &str) {
+        let earlier = self.received_so_far(email).len();
+        self.submit_form(email).await;
+        let request =
+            eventually("the request to confirm", async || self.received_so_far(email).get(earlier).cloned()).await;
+        let page = self.follow(&request, None).await;
+        let form = format!("agreed={}", page.split_once("value=\"").unwrap().1.split('"').next().unwrap());
+        join_all([(); 2].map(|()| self.follow(&request, Some(&form)))).await;
+    }
+
+    async fn identity(&self, id: &str) -> Value {
+        self.call("Customer/Get", &json!({"customer_id": id})).await["identity"].take()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_server_claims_an_address_and_only_from_a_provisional_customer() {
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let address = |id: &str| format!("{id}@example.org");
+    let from_browser = |event| pb::Event { context_json: json!({"browser_key": true}).to_string(), ..event };
+    let apart = ["browser", "sent", "unverified", "real"];
+    for id in apart.into_iter().chain(["verified"]) {
+        shop.import_subscriber(&address(id), "").await;
+    }
+    shop.code("sent", "code", &address("sent")).await;
+    shop.ingest([event(&address("real"), "Logged In", &json!({}))]).await;
+    shop.ingest([
+        from_browser(traits("browser", &json!({"email": address("browser")}))),
+        traits("browser", &json!({"email_verified": true})),
+        traits("unverified", &json!({"email": address("unverified"), "email_verified": false})),
+        from_browser(traits("unverified", &json!({"email_verified": true}))),
+        traits("unverified", &json!({"email": address("unverified")})),
+        traits("real", &json!({"email": address("real")})),
+        traits("verified", &json!({"email": address("verified"), "email_verified": false})),
+    ])
+    .await;
+    shop.ingest([traits("verified", &json!({"email_verified": true}))]).await;
+    shop.until_merged(&address("verified"), "verified").await;
+    assert_eq!(join_all(apart.map(|id| shop.identity(id))).await, ["unclaimed", "unclaimed", "unverified", "claimed"]);
+
+    shop.ingest([consent("sent", "denied")]).await;
+    let has_opted_out =
+        async || shop.customer(&address("sent")).await.filter(|it| it.permissions[0].purposes.is_empty());
+    eventually("an opt-out needs no claim", has_opted_out).await;
+    assert_eq!(shop.identity(&address("sent")).await, "provisional");
+    for id in apart {
+        assert_eq!(shop.erase(id).await.remaining_customers, [address(id)]);
+        assert_eq!(shop.customer(&address(id)).await.unwrap().customer_id, address(id));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_command_merges_the_pairs_that_are_certain() {
+    let shop = RecipientFixture::start(FORM).await;
+    for (mailbox, ids) in [("ada", &["ada"][..]), ("home", &["ben", "cleo"])] {
+        let email = format!("{mailbox}@example.org");
+        shop.import_subscriber(&email, "").await;
+        shop.ingest(ids.iter().map(|id| traits(id, &json!({"email": email}))).collect::<Vec<_>>()).await;
+    }
+    let (Ok(health) | Err(health)) = shop.operator.try_run("cluster health").await;
+    assert!(health.contains("--merge-subscribers on"), "{health}");
+    let preview = shop.operator.run("customer merge --subscribers --dry-run").await;
+    assert!(preview.contains("would merge 1 of 1") && preview.contains("`cleo` has claimed"), "{preview}");
+    assert_eq!(shop.identity("ada@example.org").await, "provisional");
+    shop.operator.run("customer merge --subscribers").await;
+    shop.until_merged("ada@example.org", "ada").await;
+    assert_eq!(shop.erase("ben").await.remaining_customers, ["cleo", "home@example.org"]);
+    shop.ingest([traits("ada-2", &json!({"email": "ada@example.org"}))]).await;
+    shop.erase("ada").await;
+    let problem = shop.import_subscriber("ada@example.org", "").await["problem"].to_string();
+    assert!(problem.contains("was erased"), "the row must not go to the other account: {problem}");
+    assert_eq!(shop.erase("cleo").await.erased_subscribers, ["home@example.org"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_up_is_about_email_can_be_repeated_and_is_erased_with_its_customer() {
+    let shop = RecipientFixture::start(FORM).await;
+    shop.ingest([traits("ada", &json!({"email": "ada@example.org", "phone": "+12025550101"}))]).await;
+    shop.operator.run("suppression add +12025550101 --cause unsubscribe").await;
+    for _ in 0..2 {
+        shop.ingest([subscription("ada", "offers", "unsubscribed")]).await;
+        shop.sign_up("ada@example.org").await;
+    }
+    let permissions = shop.customer("ada").await.unwrap().permissions;
+    for (channel, copies) in [("email", 1), ("sms", 0)] {
+        assert_eq!(shop.trigger("ada", &format!("offer-{channel}")).await.len(), copies);
+        assert_eq!(permissions.iter().find(|it| it.channel == channel).unwrap().topics.len(), copies);
+    }
+    let pending = shop.call("Message/List", &json!({"journey": "form"})).await["messages"][0]["customer_id"].take();
+    shop.erase("ada").await;
+    assert_eq!(shop.customer(pending.as_str().unwrap()).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn past_orders_and_recorded_choices_leave_a_subscriber_provisional() {
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let address = "ada@example.org";
+    shop.import_subscriber(address, "").await;
+    let timestamp = (now() - SignedDuration::from_hours(72)).to_string();
+    let order = pb::Event { timestamp, historical: true, ..event(address, "Order Completed", &json!({})) };
+    shop.ingest([order, consent(address, "granted")]).await;
+    shop.ingest([traits("ada", &json!({"email": address}))]).await;
+    shop.until_merged(address, "ada").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has_taken() {
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    for address in ["ada@example.org", "ben@example.org"] {
+        shop.import_subscriber(address, "").await;
+    }
+    shop.ingest([
+        event("ada@example.org", "Ticket Opened", &json!({"ticket_id": 1})),
+        traits("guest-1", &json!({"email": "ben@example.org"})),
+    ])
+    .await;
+    shop.until_merged("ben@example.org", "guest-1").await;
+    for account in ["ada", "ben"] {
+        let address = format!("{account}@example.org");
+        shop.ingest([traits(account, &json!({"email": address})), consent(account, "denied")]).await;
+        let has_opted_out = async || shop.customer(&address).await.filter(|it| it.permissions[0].purposes.is_empty());
+        eventually("the subscriber has the opt-out", has_opted_out).await;
+    }
+    let preview = shop.operator.run("customer merge --subscribers --dry-run").await;
+    assert!(preview.contains("a service has used both ids"), "{preview}");
+}
