@@ -2,9 +2,9 @@
 //! caches the rows of its active customers. After a takeover it then need not read thousands of customers while their
 //! events wait.
 //!
-//! A customer is admitted to the cache when one of their rows is applied, and their older rows are read from the store
-//! on a low-priority thread. If this node has just transferred leadership away, its customers in memory *hand off*
-//! their rows instead.
+//! A customer is admitted to the cache when an event of theirs is applied, and their other rows are read from the store
+//! on a low-priority thread. Bulk work, such as an import or a broadcast, admits nobody. If this node has just
+//! transferred leadership away, its customers in memory *hand off* their rows instead.
 
 mod cache;
 mod read_queue;
@@ -194,10 +194,13 @@ impl ApplyListener for WarmStandby {
             return state.clear();
         }
         for row in rows {
-            if let Some((customer, part)) = records::customer_row(&row.key)
-                && let Some(admitted) = state.cache.write(customer, part, row.value.as_deref())
+            let Some((customer, part)) = records::customer_row(&row.key) else { continue };
+            let value = row.value.as_deref();
+            state.cache.write(customer, part, value);
+            if value.is_some_and(|value| state.cache.can_admit(customer) && records::is_live_event(part, value))
+                && let Ok(id) = CustomerId::new(customer)
             {
-                state.to_read.push(admitted);
+                state.admit(id);
             }
         }
     }
@@ -208,6 +211,11 @@ impl ApplyListener for WarmStandby {
 }
 
 impl State {
+    fn admit(&mut self, id: CustomerId) {
+        self.cache.admit(&id);
+        self.to_read.push(id);
+    }
+
     fn finish_read(&mut self, read: Vec<(Result<CustomerRows, ReadRowError>, CustomerId)>) {
         for (rows, id) in read {
             // A read error is reported when the leader loads this customer.

@@ -126,7 +126,7 @@ pub use documents::{
     documents_at, named_documents_at, revision_at, revisions,
 };
 pub use failures::is_parked;
-pub use history::{decode_outcome, encode_outcome};
+pub use history::{decode_outcome, encode_outcome, is_live_event};
 pub use identity::{identity_of, merged_into};
 pub use items::{item, item_count, item_count_write, item_counts, item_write, items};
 pub use join_token::{JoinTokenRecord, join_token, join_token_write};

@@ -103,16 +103,14 @@ impl StandbyCache {
         self.entries_max = entries_max;
     }
 
-    /// Applies one row, or deletes it if `value` is `None`. Returns the customer's id if this admits them, in which
-    /// case the caller must read their other rows.
-    pub(super) fn write(&mut self, customer: &str, part: CustomerPart, value: Option<&[u8]>) -> Option<CustomerId> {
+    /// Applies one row of an admitted customer, or deletes it if `value` is `None`.
+    pub(super) fn write(&mut self, customer: &str, part: CustomerPart, value: Option<&[u8]>) {
         // State rows are deleted by an erasure or a format conversion. After an erasure the next leader must read the
-        // tombstone (the row that marks the id as erased) from the store, so deletions admit no customer. After a
-        // conversion, the write of the converted state admits the customer again.
+        // tombstone (the row that marks the id as erased) from the store.
         if value.is_none() && matches!(part, CustomerPart::Base | CustomerPart::Section(_)) {
             self.remove(customer);
         }
-        let Some(entry) = self.entries.get_mut(customer) else { return value.and_then(|_| self.admit(customer)) };
+        let Some(entry) = self.entries.get_mut(customer) else { return };
         entry.touched_at = self.now;
         match &mut entry.rows {
             RowsState::ToRead => {}
@@ -126,16 +124,16 @@ impl StandbyCache {
                 }
             }
         }
-        None
     }
 
-    fn admit(&mut self, customer: &str) -> Option<CustomerId> {
-        if self.entries.len() >= self.entries_max {
-            return None;
-        }
-        let id = CustomerId::new(customer).ok()?;
-        self.entries.insert(customer.into(), StandbyEntry { rows: RowsState::ToRead, touched_at: self.now });
-        Some(id)
+    /// Returns whether the customer is absent, and the cache can take another one.
+    pub(super) fn can_admit(&self, customer: &str) -> bool {
+        self.entries.len() < self.entries_max && !self.entries.contains_key(customer)
+    }
+
+    /// Adds a customer whose rows the caller must then read.
+    pub(super) fn admit(&mut self, id: &CustomerId) {
+        self.entries.insert(id.as_str().into(), StandbyEntry { rows: RowsState::ToRead, touched_at: self.now });
     }
 
     /// Marks the customer's rows as being read from the store. Returns `false` if the read is no longer needed.

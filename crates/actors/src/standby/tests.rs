@@ -1,7 +1,7 @@
 //! Tests of which customers a `WarmStandby`, the cache of a follower, reads, keeps and evicts.
 //!
-//! An applied row admits its customer. Their older rows then come from a read, which the tests complete by hand, or
-//! from a *hand-off* of the state that this node had as leader.
+//! The rows of an admitted customer come from a read, which the tests complete by hand, or from a *hand-off* of the
+//! state that this node had as leader.
 
 use bytes::Bytes;
 
@@ -30,6 +30,16 @@ fn id(customer: &str) -> CustomerId {
     CustomerId::new(customer).unwrap()
 }
 
+/// Admits those of `customers` that the cache can take, as an event of each would.
+fn admit(standby: &WarmStandby, customers: &[&str]) {
+    let mut state = standby.state();
+    for customer in customers {
+        if state.cache.can_admit(customer) {
+            state.admit(id(customer));
+        }
+    }
+}
+
 /// Returns the result of a read that found no older rows for `ids`.
 fn empty_reads(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadRowError>, CustomerId)> {
     ids.into_iter().map(|id| (Ok(CustomerRows::default()), id)).collect()
@@ -39,13 +49,13 @@ fn empty_reads(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadRowError>,
 fn writes_during_a_read_are_replayed() {
     let reference = standby();
     let standby = standby();
-    standby.applied(&[row("ana")]);
+    admit(&standby, &["ana"]);
     let ids = standby.next_to_read().unwrap();
     standby.applied(&[RowWrite { value: Some(Bytes::from_static(b"longer")), ..row("ana") }, row("ana")]);
     standby.state().finish_read(empty_reads(ids));
     assert_eq!((standby.size().cached, standby.next_to_read()), (1, None));
 
-    reference.applied(&[row("ana")]);
+    admit(&reference, &["ana"]);
     let ids = reference.next_to_read().unwrap();
     reference.state().finish_read(empty_reads(ids));
     reference.applied(&[row("ana")]);
@@ -55,10 +65,10 @@ fn writes_during_a_read_are_replayed() {
 #[test]
 fn a_stale_read_is_ignored_after_readmission() {
     let standby = standby();
-    standby.applied(&[row("ana")]);
+    admit(&standby, &["ana"]);
     let ids = standby.next_to_read().unwrap();
     assert!(standby.take(&id("ana")).is_none());
-    standby.applied(&[row("ana")]);
+    admit(&standby, &["ana"]);
     standby.state().finish_read(empty_reads(ids));
     assert_eq!(standby.size().cached, 0, "the read began before the last write");
 }
@@ -68,9 +78,9 @@ fn customers_are_read_in_key_order_with_wraparound() {
     let standby = standby();
     standby.state().cache.admit_up_to(5);
     standby.state().read_at_once = 2;
-    standby.applied(&["d", "a", "c", "b"].map(row));
+    admit(&standby, &["d", "a", "c", "b"]);
     assert_eq!(standby.next_to_read().unwrap(), [id("a"), id("b")]);
-    standby.applied(&[row("aa")]);
+    admit(&standby, &["aa"]);
     assert_eq!(standby.next_to_read().unwrap(), [id("c"), id("d")]);
     assert_eq!(standby.next_to_read().unwrap(), [id("aa")]);
 }
@@ -78,7 +88,7 @@ fn customers_are_read_in_key_order_with_wraparound() {
 #[test]
 fn admission_stops_at_the_customer_limit() {
     let standby = standby();
-    standby.applied(&["a", "b", "c", "d", "a"].map(row));
+    admit(&standby, &["a", "a", "b", "c", "d"]);
     assert_eq!(standby.next_to_read().unwrap().len(), CUSTOMERS_MAX);
     standby.replaced();
     assert_eq!(standby.size(), StandbySize { cached: 0, to_read: 0, bytes: 0 });
@@ -92,7 +102,7 @@ fn customers_are_evicted_under_memory_pressure_and_when_idle() {
     let evict = |seconds, idle_max| standby.state().cache.evict(MachineTime(Duration::from_secs(seconds)), idle_max);
     for second in 0..3 {
         evict(second, Duration::MAX);
-        standby.applied(&[row(&second.to_string())]);
+        admit(&standby, &[&second.to_string()]);
     }
     let ids = standby.next_to_read().unwrap();
     standby.state().finish_read(empty_reads(ids));

@@ -10,7 +10,7 @@ use std::time::Duration;
 use baton_ports::events::EventOutcome;
 use baton_ports::replica::ReplicaLeadership;
 
-use super::fixture::{DOCUMENTS, Fixture, config};
+use super::fixture::{DOCUMENTS, Fixture, config, named_event};
 use crate::ActorsConfig;
 use crate::memory::MemoryShare;
 
@@ -49,6 +49,25 @@ fn the_next_leader_uses_up_to_date_cached_customers_without_reads() {
     let read = fixture.observer.read_count();
     fixture.ingest(&[("ben", "m2")]);
     assert_eq!(fixture.observer.read_count(), read + 1, "ben had no new event, so he was not cached");
+}
+
+#[test]
+fn imported_customers_are_not_cached() {
+    let fixture = Fixture::new();
+    let leader = Fixture::new();
+    let mut imported = named_event("ana", "m1", "Viewed");
+    imported.event.historical = true;
+    leader.ingest_all(vec![imported, named_event("ben", "m1", "Viewed")]);
+    leader.until_settled();
+    fixture.replica.become_standby();
+    fixture.until("the replica is the preferred successor", || !fixture.shard.status().leading);
+    let rows: Vec<_> = leader.replica.batches().into_iter().flat_map(|batch| batch.writes).collect();
+    fixture.until("a customer is cached", || {
+        fixture.replica.write(&rows);
+        fixture.shard.status().standby_customers > 0
+    });
+    let status = fixture.shard.status();
+    assert_eq!((status.standby_customers, status.customers_to_read), (1, 0), "only ben");
 }
 
 #[test]

@@ -16,6 +16,7 @@ use baton_model::value::{EncodedFields, Fields};
 use bytes::Bytes;
 use jiff::Timestamp;
 
+use super::key::CustomerPart;
 use super::layout::{
     ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, layout_enum, layout_struct,
 };
@@ -154,6 +155,13 @@ pub(crate) fn read_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptRes
         };
         Ok((at, ended))
     })
+}
+
+/// Returns whether a customer's row records an event that has just arrived, and is not imported history.
+pub fn is_live_event(part: CustomerPart, value: &[u8]) -> bool {
+    matches!(part, CustomerPart::Input(_))
+        && decode_row::<HistoryRow>(VERSION, value)
+            .is_ok_and(|row| matches!(row.input, HistoryInput::Event { event, .. } if !event.historical))
 }
 
 /// Validates a whole input and returns its summary. An event's bytes are copied, but not decoded.
