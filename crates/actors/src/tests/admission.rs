@@ -5,6 +5,8 @@
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id), whose journey sends one message immediately and another after a day.
 
+use std::time::Duration;
+
 use baton_customer::CustomerCommand;
 use baton_model::profile::SendingPause;
 use baton_model::text_id::Owner;
@@ -114,4 +116,14 @@ fn a_send_expires_although_no_slot_ever_becomes_free() {
     fixture.clock.step_to("2024-03-08T09:00:00Z");
     fixture.until("it has expired", || send_state(&fixture, "ana") == "expired");
     assert!(fixture.courier.log().is_empty());
+}
+
+#[test]
+fn a_send_queues_again_if_the_rate_falls_after_its_admission() {
+    let fixture = with_slots(1, DOCUMENTS);
+    *fixture.courier.next_pacing.lock().unwrap() = Some(Duration::from_hours(1));
+    fixture.ingest(&[("ana", "m1")]);
+    fixture.until_attempts(1);
+    fixture.until_settled();
+    assert_eq!((send_state(&fixture, "ana"), fixture.courier.log().len()), ("accepted", 1));
 }

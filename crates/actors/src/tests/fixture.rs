@@ -122,6 +122,7 @@ impl Fixture {
             log: Mutex::default(),
             next_outcomes: Mutex::default(),
             responding: watch::Sender::new(true),
+            next_pacing: Mutex::default(),
             slots: Arc::new(Semaphore::new(SLOTS)),
         });
         let observer = Arc::new(CountingObserver::default());
@@ -345,6 +346,8 @@ pub(super) struct FakeCourier {
     log: Mutex<Vec<DeliveryAttempt>>,
     next_outcomes: Mutex<VecDeque<ProviderOutcome>>,
     responding: watch::Sender<bool>,
+    /// How long the next attempt must wait for the provider's rate.
+    pub(super) next_pacing: Mutex<Option<Duration>>,
     /// The provider's free slots.
     pub(super) slots: Arc<Semaphore>,
 }
@@ -396,7 +399,8 @@ impl Courier for CourierAdapter {
 
 impl ProviderAdmission for FakeAdmission {
     fn pace(&mut self, _: Duration) -> BoxFuture<'_, ()> {
-        async {}.boxed()
+        let wait = self.0.next_pacing.lock().unwrap().take();
+        wait.map_or_else(|| async {}.boxed(), |wait| tokio::time::sleep(wait).boxed())
     }
 
     fn attempt(

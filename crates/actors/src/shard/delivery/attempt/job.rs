@@ -122,12 +122,14 @@ impl AttemptJob {
         } else {
             Vec::new()
         };
-        let result = match admission.or(late_admissions.first_mut()) {
-            Some(admission) => {
-                admission.pace(thread_wait.unwrap_or_default()).await;
-                self.request(admission.as_mut(), delivery, screening).await
-            }
-            None => Ok(ports.courier.blocker(&route).into()),
+        // The node's share of the provider's rate can fall to almost nothing after the admission, when the node hands
+        // over a shard. The message then queues again, because its permit would expire before its turn.
+        let result = if let Some(admission) = admission.or(late_admissions.first_mut())
+            && timeout(PERMIT_AGE_MAX, admission.pace(thread_wait.unwrap_or_default())).await.is_ok()
+        {
+            self.request(admission.as_mut(), delivery, screening).await
+        } else {
+            Ok(ports.courier.blocker(&route).into())
         };
         let name = result.as_ref().map_or("failed", |result| result.outcome.name());
         ports.observer.attempted(&route.channel, name, ports.clock.machine_now().since(began));
