@@ -2,6 +2,7 @@
 //! files are reported.
 
 mod archive;
+mod buckets;
 mod catch_up;
 mod choice;
 mod encryption;

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -15,7 +16,7 @@ use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode};
 use serde::de::DeserializeOwned;
 
 use super::manifest::ManifestError;
-use super::store_error::to_backup_error;
+use super::store_error::{is_not_implemented, to_backup_error};
 use super::{BLOCK_BYTES, BackupManifest, BackupPart, S3Config, StoreAddress};
 use crate::{BackupError, BackupErrorKind, BackupFile};
 
@@ -39,6 +40,8 @@ pub struct StoreDirectory {
     /// The directory's path within the store.
     path: Path,
     address: StoreAddress,
+    /// Set once the server has refused a conditional write, which takes seconds of retries.
+    lacks_conditions: Arc<AtomicBool>,
 }
 
 impl StoreDirectory {
@@ -46,20 +49,14 @@ impl StoreDirectory {
     pub async fn open(address: &StoreAddress, server: &S3Config) -> Result<Self, BackupError> {
         let (store, path): (Arc<dyn ObjectStore>, Path) = match address {
             StoreAddress::Directory(directory) => {
-                let missing = || {
-                    BackupError::new(BackupErrorKind::NotFound, format!("{address} does not exist"), "check the path")
-                };
-                fs::metadata(directory).map_err(|error| match error.kind() {
-                    io::ErrorKind::NotFound => missing(),
-                    _ => BackupError::file(directory, &error),
-                })?;
+                check_directory(directory)?;
                 let files = LocalFileSystem::new_with_prefix(directory);
                 let files = files.map_err(|error| to_backup_error(&address.to_string(), &error))?;
                 (Arc::new(files.with_fsync(true)), Path::default())
             }
             StoreAddress::Bucket { bucket, path } => (server.open(bucket, path).await?, path.clone()),
         };
-        Ok(Self { store, path, address: address.clone() })
+        Ok(Self { store, path, address: address.clone(), lacks_conditions: Arc::default() })
     }
 
     /// Opens a location for writing, and creates a local directory if it is missing.
@@ -79,7 +76,7 @@ impl StoreDirectory {
                 StoreAddress::Bucket { bucket: bucket.clone(), path: path.clone().join(name) }
             }
         };
-        Self { store: Arc::clone(&self.store), path: self.path.clone().join(name), address }
+        Self { path: self.path.clone().join(name), address, ..self.clone() }
     }
 
     /// Returns the directory's address.
@@ -90,6 +87,11 @@ impl StoreDirectory {
     /// Whether the directory is local, and so cheap to read.
     pub fn is_local(&self) -> bool {
         matches!(self.address, StoreAddress::Directory(_))
+    }
+
+    /// Fails if the directory is local and missing. Writing a file would create it.
+    pub fn check_exists(&self) -> Result<(), BackupError> {
+        if let StoreAddress::Directory(directory) = &self.address { check_directory(directory) } else { Ok(()) }
     }
 
     /// Creates a missing local directory, readable only by its owner.
@@ -149,21 +151,28 @@ impl StoreDirectory {
         self.if_found(name, async { self.store.get(&file).await?.bytes().await }.await)
     }
 
-    /// Writes a whole file, unless it exists. Returns whether it did.
+    /// Writes a whole file, unless it exists. Returns whether it did. On a server without conditional writes, two
+    /// writers at the same moment can both succeed.
     pub async fn create(&self, name: &str, bytes: Vec<u8>) -> Result<bool, BackupError> {
         let bytes = Bytes::from(bytes);
         let mut conflicts = 0;
-        loop {
+        while !self.lacks_conditions.load(Ordering::Relaxed) {
             match self.store.put_opts(&self.file(name)?, bytes.clone().into(), PutMode::Create.into()).await {
                 Ok(_) => return Ok(true),
                 Err(Error::AlreadyExists { .. }) if self.size(name).await?.is_some() => return Ok(false),
                 // The library also reports S3's status 409 this way, which means that nothing was stored and the upload
                 // should be retried.
                 Err(Error::AlreadyExists { .. }) if conflicts < CONFLICTS_MAX => conflicts += 1,
+                Err(error) if is_not_implemented(&error) => self.lacks_conditions.store(true, Ordering::Relaxed),
                 Err(error) => return Err(self.file_error(name, &error)),
             }
             tokio::time::sleep(CONFLICT_PAUSE * conflicts).await;
         }
+        if self.size(name).await?.is_some() {
+            return Ok(false);
+        }
+        self.store.put(&self.file(name)?, bytes.into()).await.map_err(|error| self.file_error(name, &error))?;
+        Ok(true)
     }
 
     /// The size of a file, if it exists.
@@ -289,6 +298,17 @@ impl StoreDirectory {
     pub(crate) fn damage_error(&self, name: &str, why: &str) -> BackupError {
         let message = format!("{}/{name} is damaged: {why}", self.address);
         BackupError::new(BackupErrorKind::Damaged, message, "use another copy of the backup, or an older backup")
+    }
+}
+
+fn check_directory(directory: &std::path::Path) -> Result<(), BackupError> {
+    match fs::metadata(directory) {
+        Ok(_) => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            let message = format!("{} does not exist", directory.display());
+            Err(BackupError::new(BackupErrorKind::NotFound, message, "check the path"))
+        }
+        Err(error) => Err(BackupError::file(directory, &error)),
     }
 }
 

@@ -33,6 +33,14 @@ pub(crate) fn to_backup_error(location: &str, error: &Error) -> BackupError {
     BackupError::new(kind, format!("{location}: {}", safe_message(error)), advice)
 }
 
+/// Whether the server lacks a feature that the request needs, or the feature is turned off in the environment.
+pub(crate) fn is_not_implemented(error: &Error) -> bool {
+    let text = error.to_string();
+    matches!(error, Error::NotImplemented { .. })
+        || text.contains("501 Not Implemented")
+        || element(&text, "Code") == Some("NotImplemented")
+}
+
 fn safe_message(error: &Error) -> String {
     let text = error.to_string();
     if let Some(code) = element(&text, "Code") {
