@@ -2,10 +2,12 @@
 //! files are reported.
 
 mod archive;
+mod broadcast;
 mod buckets;
 mod catch_up;
 mod choice;
 mod encryption;
+mod gate;
 mod keys;
 mod send_ids;
 mod shard_count;

@@ -42,18 +42,11 @@ async fn restored_cluster_has_the_same_data_and_continues_under_load() {
     let copy = directory.path().join("second");
     run_cli(&format!("baton cluster backup {}", copy.display()), &endpoint).await;
     assert_eq!(shard_checksums(&copy), shard_checksums(&backup));
-    let as_it_was = manifest(&copy);
-    let refused = async |change: fn(&mut Value), reason: &str| {
-        let mut other = as_it_was.clone();
-        change(&mut other);
-        std::fs::write(copy.join("manifest.json"), other.to_string()).unwrap();
-        let output = run_cli(&format!("baton cluster restore {}", copy.display()), &endpoint).await;
-        assert!(output.starts_with(reason), "{output}");
-    };
-    let reason = "error: the backup was taken with history_retention_ms 86400000, but the cluster has 34560000000";
-    refused(|other| other["settings"]["history_retention_ms"] = json!(86_400_000), reason).await;
-    let reason = "error: the backup needs data format 99, but the cluster uses";
-    refused(|other| other["rows_format"] = json!(99), reason).await;
+    let mut newer = manifest(&copy);
+    newer["rows_format"] = json!(99);
+    std::fs::write(copy.join("manifest.json"), newer.to_string()).unwrap();
+    let output = run_cli(&format!("baton cluster restore {}", copy.display()), &endpoint).await;
+    assert!(output.starts_with("error: the backup needs data format 99, but the cluster uses"), "{output}");
 
     let restore = format!("baton cluster restore {}", backup.display());
     let output = run_cli(&restore, &endpoint).await;

@@ -45,6 +45,8 @@ fn state_of_an_archive_matches_golden_bytes() {
         archive: Some(("s3://b".to_owned(), 7)),
         unadopted_version: DefinitionsVersion(3),
         is_rehearsal: true,
+        has_begun: true,
+        ..RestoreSource::default()
     };
     let written: Vec<_> =
         [archive::status_write(&status), archive::round_write("{}"), archive::restore_source_write(&source)]
@@ -56,4 +58,20 @@ fn state_of_an_archive_matches_golden_bytes() {
     let read = stored(&directory, "archive-1.txt");
     assert_eq!(archive::status(read.as_ref()).unwrap(), Some(status));
     assert_eq!(archive::restore_source(read.as_ref()).unwrap(), source);
+}
+
+#[test]
+fn a_restore_source_with_continued_journeys_matches_golden_bytes() {
+    let source = RestoreSource {
+        has_begun: true,
+        archive: Some(("s3://b".to_owned(), 7)),
+        unadopted_version: DefinitionsVersion(3),
+        is_rehearsal: false,
+        restored_time: Some(Timestamp::from_second(1).unwrap()),
+        continued_journeys: vec!["news".parse().unwrap()],
+    };
+    let written = [text(&archive::restore_source_write(&source))];
+    assert_eq!(golden("restore-source-2.txt", &written), written);
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(archive::restore_source(stored(&directory, "restore-source-2.txt").as_ref()).unwrap(), source);
 }

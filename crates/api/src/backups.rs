@@ -163,15 +163,20 @@ impl pb::backup_service_server::BackupService for BackupService {
             if version > DefinitionsVersion(0) {
                 return Err(restore::already_published(version).into());
             }
-            let pb::RestoreSource { archive, round, unadopted_version, rehearsal } = request.source.unwrap_or_default();
+            let pb::RestoreSource { archive, round, unadopted_version, rehearsal, restored_time } =
+                request.source.unwrap_or_default();
+            let restored_time = request::parse_optional_timestamp("source.restored_time", restored_time)?;
             let source = RestoreSource {
+                has_begun: true,
                 archive: (!archive.is_empty()).then_some((archive, round)),
                 unadopted_version: DefinitionsVersion(unadopted_version),
                 is_rehearsal: rehearsal,
+                restored_time: restored_time.filter(|_| self.system.format() >= DataFormat::CONTINUED_JOURNEYS),
+                continued_journeys: Vec::new(),
             };
             self.system
                 .administer(AuditedCall::new("restore", by), |placing| {
-                    placing.begin_restore(source);
+                    placing.set_restore_source(source);
                     Ok(())
                 })
                 .await?;

@@ -33,6 +33,7 @@ use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
 use baton_control::system::update::requests::{BalancerRequest, MoveRequest};
 use baton_delivery::provider_health::ProviderHealth;
+use baton_jobs::archive::Archiver;
 use baton_jobs::conversations::ConversationHealth;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_jobs::feed::FeedLeaderState;
@@ -73,6 +74,7 @@ pub(crate) struct ClusterService {
     pub(crate) waits: Arc<OperationWaits>,
     pub(crate) syncs: Arc<SyncProgress>,
     pub(crate) feed: Arc<FeedLeaderState>,
+    pub(crate) archiver: Option<Arc<Archiver>>,
     pub(crate) conversations: Arc<ConversationHealth>,
     pub(crate) embeddings: Arc<EmbeddingsEndpoint>,
     pub(crate) plans: Arc<plans::ShownPlans>,

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_control::access::NodeGatekeeper;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
@@ -58,7 +59,7 @@ pub(crate) struct LocalEvents {
     pub(crate) names: Arc<NameCounter>,
     pub(crate) links: SignedLinks,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) has_archive: bool,
+    pub(crate) guard: Arc<NodeGatekeeper>,
     pub(crate) embeddings: Arc<EmbeddingsEndpoint>,
 }
 
@@ -74,8 +75,7 @@ impl EventIngester for LocalEvents {
             let refused = EventOutcome::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_RETRY_AFTER };
             return futures::future::ready(vec![refused; count]).boxed();
         }
-        // Events before the first publish would not be archived, and would prevent a restore.
-        if self.has_archive && self.customers.system.group().gate().definitions_version.0 == 0 {
+        if self.guard.restore_wait().is_some() {
             let refused = EventOutcome::Retry { reason: RetryReason::NoDocuments, after: Duration::from_secs(1) };
             return futures::future::ready(vec![refused; count]).boxed();
         }

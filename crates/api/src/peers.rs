@@ -218,7 +218,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         grpc_response(async {
             let archiver =
                 self.archiver.as_ref().ok_or_else(|| ClusterError::refused("archive.location is not set"))?;
-            let report = archiver.handle_round(&request.get_ref().manifest).await.map_err(ClusterError::refused)?;
+            let report = archiver.handle_round(request.get_ref()).await.map_err(ClusterError::refused)?;
             Ok(pb::ArchiveReport { report })
         })
         .await

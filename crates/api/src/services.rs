@@ -186,7 +186,7 @@ impl NodeApi {
     fn events(&self) -> Arc<LocalEvents> {
         Arc::new(LocalEvents {
             embeddings: Arc::clone(&self.embeddings),
-            has_archive: self.archiver.is_some(),
+            guard: Arc::clone(&self.guard),
             forwarder: self.forwarder(PortKind::Public),
             customers: Arc::clone(&self.customers),
             definitions: Arc::clone(&self.definitions),
@@ -248,6 +248,7 @@ impl NodeApi {
             waits: Arc::clone(&self.waits),
             syncs: Arc::clone(&self.sync_progress),
             feed: Arc::clone(&self.feed_progress),
+            archiver: self.archiver.clone(),
             conversations: Arc::clone(&self.conversations),
             embeddings: Arc::clone(&self.embeddings),
             plans: Arc::clone(&self.plans),

@@ -44,6 +44,9 @@ const ROUNDS_PER_DIRECTORY: u64 = 1_000;
 /// Most files are small, so their requests mostly wait.
 const REQUESTS_AT_ONCE: usize = 16;
 
+/// How many manifests are tried in search of the newest intact one.
+const DAMAGED_ROUNDS_MAX: usize = 20;
+
 /// The directory of one archive.
 #[derive(Debug, Clone)]
 pub struct ClusterArchive {
@@ -51,9 +54,20 @@ pub struct ClusterArchive {
     pub location: StoreDirectory,
 }
 
+/// Whether an archive has continued with a round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AppendOutcome {
+    /// It has the round's manifest.
+    Stored,
+    /// The previous manifest is gone.
+    Gone,
+    /// A copy of the cluster has written this round.
+    Taken,
+}
+
 impl ClusterArchive {
     /// Returns the archive at `location`, or the archives in it, newest first.
-    pub async fn all_in(location: &StoreDirectory) -> Result<Vec<Self>, BackupError> {
+    pub(crate) async fn all_in(location: &StoreDirectory) -> Result<Vec<Self>, BackupError> {
         let names: BTreeSet<String> = location.subdirectories().await?.into_iter().collect();
         if names.contains("log") && names.contains("base") {
             return Ok(vec![Self { location: location.clone() }]);
@@ -81,19 +95,19 @@ impl ClusterArchive {
         PartWriter::new(&self.location, format!("base/{after_round:012}-{group}-{}", random()), recipients)
     }
 
-    /// Stores the manifest of a round, unless it is there. Returns `false` if the archive cannot continue with it,
-    /// because the previous manifest is gone, or a copy of the cluster has written this round.
-    pub async fn append(&self, round: &ArchiveRound) -> Result<bool, BackupError> {
+    /// Stores the manifest of a round, unless it is there.
+    pub async fn append(&self, round: &ArchiveRound) -> Result<AppendOutcome, BackupError> {
         let name = manifest_name(round.number);
         let text = round.to_text().into_bytes();
         if round.number > 1 && self.location.get(&manifest_name(round.number - 1)).await?.is_none() {
-            return Ok(false);
+            return Ok(AppendOutcome::Gone);
         }
         // Not every server honours the condition of `create`.
         if self.location.get(&name).await?.is_none() && self.location.create(&name, text.clone()).await? {
-            return Ok(true);
+            return Ok(AppendOutcome::Stored);
         }
-        Ok(self.location.get(&name).await?.is_some_and(|stored| stored == text))
+        let is_same = self.location.get(&name).await?.is_some_and(|stored| stored == text);
+        Ok(if is_same { AppendOutcome::Stored } else { AppendOutcome::Taken })
     }
 
     /// Deletes the bases and the log from before a round, including files that no manifest names.
@@ -119,6 +133,16 @@ impl ClusterArchive {
             }
         }
         Ok(0)
+    }
+
+    /// The newest intact manifest, or the default if there is none.
+    pub(crate) async fn newest_round(&self) -> Result<ArchiveRound, BackupError> {
+        for number in (1..=self.newest_number().await?).rev().take(DAMAGED_ROUNDS_MAX) {
+            if let Ok(round) = self.round(number).await {
+                return Ok(round);
+            }
+        }
+        Ok(ArchiveRound::default())
     }
 
     /// Reads the manifest of a round.

@@ -1,14 +1,12 @@
 //! The manifest of a backup: a JSON file that lists its contents and ends with its own checksum.
 
-use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 
-use crate::BackupFile;
+use crate::{BackupFile, StoredSettings};
 
 /// The layout of a backup that is not encrypted.
 const FORMAT: u32 = 1;
@@ -44,8 +42,14 @@ pub struct BackupManifest {
     /// takes it.
     #[serde(default)]
     pub rows_format: u32,
-    /// The cluster settings that decisions depend on, as `baton cluster settings` shows them.
-    settings: Map<String, Value>,
+    /// When the backup began, by the wall clock. Backups of 0.3.0 and earlier lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<Timestamp>,
+    /// The cluster settings that decisions depend on.
+    pub settings: StoredSettings,
+    /// All settings, in a file because they can name customers. Backups of 0.3.0 and earlier lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub all_settings: Option<BackupPart>,
     /// Shards of which no replica was left.
     #[serde(default)]
     pub lost: Vec<u32>,
@@ -62,7 +66,7 @@ pub struct BackupManifest {
     pub recipients: Vec<String>,
 }
 
-/// A shard, the documents, the keys or the erasures, with its first file.
+/// A shard, the documents, the settings, the keys or the erasures, with its first file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupPart {
     /// The name of the first file.
@@ -141,7 +145,9 @@ impl BackupManifest {
             shard_count,
             shard_ids: Vec::new(),
             rows_format: cluster.format,
-            settings: decision_settings(settings),
+            time: None,
+            settings: StoredSettings::for_manifest(settings),
+            all_settings: None,
             lost: Vec::new(),
             parts,
             keys: None,
@@ -183,7 +189,7 @@ impl BackupManifest {
 
     /// Every file.
     pub fn files(&self) -> impl Iterator<Item = BackupFile> {
-        self.parts.iter().chain(&self.keys).chain(&self.erasures).flat_map(BackupPart::files)
+        self.parts.iter().chain(&self.all_settings).chain(&self.keys).chain(&self.erasures).flat_map(BackupPart::files)
     }
 
     /// Whether its cluster was waiting for a restore: it had no documents, and either no customers or those of an
@@ -195,19 +201,14 @@ impl BackupManifest {
             && (shards.iter().any(|part| part.definitions_version > 0) || !shards.iter().any(|part| part.has_rows()))
     }
 
+    /// The newest version of the documents in the backup.
+    pub fn definitions_version(&self) -> u64 {
+        self.parts.iter().map(|part| part.definitions_version).max().unwrap_or(0)
+    }
+
     /// Returns the shards that the backup does not contain.
     pub fn missing_shards(&self) -> Vec<u32> {
         self.shards().into_iter().filter(|shard| self.parts.iter().all(|part| part.shard != Some(*shard))).collect()
-    }
-
-    /// Returns the first setting in which a cluster differs: its name, the backup's value and the cluster's value.
-    pub fn first_differing_setting(&self, cluster: &admin::Settings) -> Option<[String; 3]> {
-        let found = decision_settings(cluster);
-        let value =
-            |settings: &Map<String, Value>, name: &str| settings.get(name).map_or("unset".to_owned(), Value::to_string);
-        let mut names = self.settings.keys().chain(found.keys());
-        let other = names.find(|name| self.settings.get(*name) != found.get(*name))?;
-        Some([other.clone(), value(&self.settings, other), value(&found, other)])
     }
 
     /// The smallest file. All have the same recipients, so it shows whether an identity decrypts them.
@@ -245,23 +246,11 @@ fn sha256_hex(text: &str) -> String {
     format!("{:x}", Sha256::digest(text))
 }
 
-/// The settings that decisions depend on.
-fn decision_settings(settings: &admin::Settings) -> Map<String, Value> {
-    let Value::Object(mut all) = json::from_pb(settings) else { return Map::new() };
-    let of_erasures = ["erase_deadline_ms", "visitor_retention_ms", "silent_retention_ms"];
-    for name in ["shard_count", "test_clock", "merge_subscribers", "merge_blocked_ids"].into_iter().chain(of_erasures) {
-        all.remove(name);
-    }
-    // Earlier releases do not have this setting.
-    all.retain(|name, value| name != "merge" || value != "off");
-    all
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn manifest() -> (BackupManifest, admin::Settings) {
+    fn manifest() -> BackupManifest {
         let shard = BackupPart {
             continuation: Vec::new(),
             file: "shard-00003.rows".to_owned(),
@@ -278,21 +267,14 @@ mod tests {
         let documents = BackupPart { shard: None, file: "documents.rows".to_owned(), ..shard.clone() };
         let settings = admin::Settings { shard_count: 4, history_retention_ms: 5, ..admin::Settings::default() };
         let cluster = admin::Cluster { id: "c1".to_owned(), format: 3, ..admin::Cluster::default() };
-        (BackupManifest::new("b1".to_owned(), &cluster, &settings, vec![documents, shard]), settings)
+        BackupManifest::new("b1".to_owned(), &cluster, &settings, vec![documents, shard])
     }
 
     #[test]
     fn manifest_round_trips() {
-        let (manifest, settings) = manifest();
+        let manifest = manifest();
         assert_eq!(manifest.parts.iter().map(|part| part.shard).collect::<Vec<_>>(), [Some(3), None]);
         assert_eq!(manifest.lost, [0, 1, 2]);
-        assert_eq!(manifest.first_differing_setting(&admin::Settings { test_clock: true, ..settings.clone() }), None);
-        assert_eq!(
-            manifest.first_differing_setting(&admin::Settings { erase_deadline_ms: 1, ..settings.clone() }),
-            None
-        );
-        let shorter = admin::Settings { history_retention_ms: 4, ..settings };
-        assert_eq!(manifest.first_differing_setting(&shorter).unwrap(), ["history_retention_ms", "5", "4"]);
         assert_eq!(from_text::<BackupManifest>(&to_text(&manifest)).unwrap(), manifest);
         let with_keys = manifest.clone().with_extras(Some(BackupPart::default()), None, Vec::new());
         assert_eq!(from_text::<BackupManifest>(&to_text(&with_keys)).unwrap(), with_keys);
@@ -307,7 +289,7 @@ mod tests {
 
     #[test]
     fn modified_or_truncated_manifest_is_rejected() {
-        let text = to_text(&manifest().0);
+        let text = to_text(&manifest());
         let changed = text.replace("\"epoch\": 7", "\"epoch\": 8");
         assert!(matches!(from_text::<BackupManifest>(&changed), Err(ManifestError::Changed)));
         for length in (0..text.trim_end().len()).step_by(7) {

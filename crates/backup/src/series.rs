@@ -86,12 +86,15 @@ pub async fn newest(location: StoreDirectory) -> Result<CompleteBackup, BackupEr
             return Ok(CompleteBackup { location, manifest });
         }
     }
-    let what = format!("{} is not a backup, or is incomplete: it has no manifest.json", location.address());
-    Err(BackupError::new(
+    Err(no_backup_error(&location))
+}
+
+pub(crate) fn no_backup_error(location: &StoreDirectory) -> BackupError {
+    BackupError::new(
         BackupErrorKind::NotFound,
-        what,
+        format!("{} is not a backup, or is incomplete: it has no manifest.json", location.address()),
         "pass the location that was given to `baton backup`; `baton backup list` shows its contents",
-    ))
+    )
 }
 
 /// Returns the newest complete backup of a cluster. Skips unreadable backups.

@@ -4,6 +4,7 @@
 //! of them, and the time) and records usage. A *secured* cluster requires TLS and an API key.
 
 mod background;
+mod restore_gate;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,12 +26,15 @@ use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
 use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, UNSUBSCRIBE};
 use baton_rpc::server::ServerOptions;
 use baton_telemetry::Metrics;
+use baton_wire::methods;
+use baton_wire::pb::admin::v1::RestoreWait;
 use jiff::Timestamp;
 use ring::rand::{SecureRandom, SystemRandom};
 use sha2::{Digest, Sha256};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
+use self::restore_gate::RestoreGate;
 use self::usage::CallerUsage;
 use crate::system::SystemGroup;
 use crate::system::topology::Topology;
@@ -51,6 +55,8 @@ pub struct NodeGatekeeper {
     is_secured: Arc<AtomicBool>,
     /// The replicated cluster state, which includes the stored keys. Set once the system group has been read.
     topology: OnceLock<watch::Receiver<Arc<Topology>>>,
+    /// Set together with `topology`.
+    restore_gate: OnceLock<RestoreGate>,
     /// `topology` includes every write that the system group acknowledged before this instant.
     fresh_as_of: watch::Sender<Option<Instant>>,
     /// The peer addresses of members as other nodes report them, for use while `topology` is behind.
@@ -76,6 +82,7 @@ impl NodeGatekeeper {
             clock,
             is_secured: Arc::new(is_secured.into()),
             topology: OnceLock::new(),
+            restore_gate: OnceLock::new(),
             fresh_as_of: watch::Sender::default(),
             reported_nodes: watch::Sender::default(),
             unknown_node_called: Notify::new(),
@@ -84,8 +91,14 @@ impl NodeGatekeeper {
     }
 
     /// Starts using the keys and nodes that the system group stores.
-    pub fn follow_topology(&self, system: &SystemGroup) {
+    pub fn follow_topology(&self, system: &Arc<SystemGroup>, config: &Config) {
         self.topology.get_or_init(|| system.watch_topology());
+        self.restore_gate.get_or_init(|| RestoreGate::new(system, config));
+    }
+
+    /// Why the cluster is waiting for its restore, if it is.
+    pub fn restore_wait(&self) -> Option<RestoreWait> {
+        self.restore_gate.get()?.reason()
     }
 
     /// Returns the access control settings and limits for the gRPC servers.
@@ -164,6 +177,10 @@ impl NodeGatekeeper {
 
 impl Gatekeeper for NodeGatekeeper {
     fn admit(&self, call: &IncomingCall) -> Result<Principal, AccessError> {
+        let awaits_restore = self.awaits_restore();
+        if awaits_restore && methods::waits_for_restore(call.method.path) {
+            return Err(AccessError::AwaitingRestore);
+        }
         if let Some(person) = &call.person {
             return person.admit(call.method.requirement, call.transport, self.is_secured());
         }
@@ -171,6 +188,10 @@ impl Gatekeeper for NodeGatekeeper {
         let admitted = self.decide(&attempt);
         match (&admitted, call.from) {
             (Ok(principal), _) => self.usage().record_call(call, principal, attempt.now),
+            // A service would give up, although the restore may bring its key. An operator needs the true reason.
+            (Err(AccessError::UnknownKey), _) if awaits_restore && call.method.path.starts_with("/baton.v1.") => {
+                return Err(AccessError::AwaitingRestore);
+            }
             (Err(AccessError::UnknownKey), Some(caller)) => {
                 tracing::warn!(%caller, "rejected a call with an unknown API key");
                 if self.usage().record_failure(caller, Instant::now()) {
@@ -195,6 +216,10 @@ impl Gatekeeper for NodeGatekeeper {
 
     fn is_secured(&self) -> bool {
         self.is_secured.load(Ordering::Relaxed) || self.topology().keyring.is_secured
+    }
+
+    fn awaits_restore(&self) -> bool {
+        self.restore_wait().is_some()
     }
 
     fn allows_origin(&self, origin: &str) -> bool {

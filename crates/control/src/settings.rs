@@ -45,6 +45,7 @@ pub(crate) fn decision_settings(
         lineage: topology.restoration.map(|restoration| restoration.lineage),
         catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
         unadopted_version: topology.restore_source.unadopted_version,
+        continued_journeys: topology.restore_source.continued_journeys.clone(),
         capabilities: capabilities.clone(),
         default_country: default_country.map(str::to_owned),
         merge: topology.merge.clone(),
@@ -116,7 +117,10 @@ impl SettingsUpdater {
 
     fn build(&self, topology: &Topology, shard: ShardId) -> Arc<DecisionSettings> {
         let mut settings = decision_settings(topology, &self.capabilities, self.default_country.as_deref());
-        settings.catch_up = topology.rebuilds.get(&shard).map(|rebuild| rebuild.catch_up).or(settings.catch_up);
+        if let Some(rebuild) = topology.rebuilds.get(&shard) {
+            settings.catch_up = Some(rebuild.catch_up);
+            settings.continued_journeys.clear();
+        }
         Arc::new(settings)
     }
 

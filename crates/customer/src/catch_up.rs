@@ -140,6 +140,7 @@ fn next_due_command(
     let ledger = sections.ledger;
     let overdue = |send: &OutboundMessage| {
         let drop = can_be_dropped(send, &environment.library.current().taxonomy)
+            && !environment.settings.continued_journeys.contains(&send.kind.journey)
             && finish.drop_before.is_some_and(|before| at < before);
         let needs_step =
             is_in_outbox(send) && !ledger.is_resend_or_retry(send.id) && (drop || !ledger.is_overdue(send.id));

@@ -58,6 +58,8 @@ pub struct DecisionSettings {
     /// The version that customers adopt during a catch-up, because the cluster that was backed up was still rolling it
     /// out.
     pub unadopted_version: DefinitionsVersion,
+    /// The journeys whose messages a catch-up sends even if the lost cluster may have sent them.
+    pub continued_journeys: Vec<JourneyId>,
     /// The catch-up, which decides stored events and overdue timers after a restore, if there was one.
     pub catch_up: Option<CatchUpPhase>,
     /// The kill switches in the restored backup, each ending with the restore at the latest. They apply only to the
@@ -92,6 +94,7 @@ impl Default for DecisionSettings {
             lifted_kill_switches: Vec::new(),
             lineage: None,
             unadopted_version: DefinitionsVersion(0),
+            continued_journeys: Vec::new(),
             catch_up: None,
             backed_up_kill_switches: Vec::new(),
             capabilities: Capabilities::default(),

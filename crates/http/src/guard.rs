@@ -1,10 +1,10 @@
-//! Access control for the operators' routes. The role table says what each route requires.
+//! Access control in front of the routes. The role table says what each of the operators' routes requires.
 
 use std::sync::Arc;
 
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::header::{AUTHORIZATION, HOST, RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::header::{AUTHORIZATION, CACHE_CONTROL, HOST, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
@@ -67,6 +67,21 @@ pub(crate) async fn guard(
     }
 }
 
+/// Asks every caller of the public listener to try again while the cluster is waiting for its restore.
+pub(crate) async fn restore_gate(
+    State(gatekeeper): State<Arc<dyn Gatekeeper>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if !gatekeeper.awaits_restore() {
+        return next.run(request).await;
+    }
+    gatekeeper.count_refusal(AccessError::AwaitingRestore.reason());
+    // Recipients read this too.
+    let text = "This service is temporarily unavailable, and nothing was changed. Please try again later.\n";
+    (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "10"), (CACHE_CONTROL, "no-store")], text).into_response()
+}
+
 /// Attaches the connection's origin to the request, for routes that authenticate callers themselves.
 pub(crate) async fn with_origin(
     ConnectInfo(CallerOrigin(origin)): ConnectInfo<CallerOrigin>,
@@ -94,10 +109,13 @@ pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
         | AccessError::Groups(_)
         | AccessError::BrowserKey(_)
         | AccessError::Origin(_)
+        | AccessError::ConsumerKey(..)
         | AccessError::SecretInPage(_) => StatusCode::FORBIDDEN,
         AccessError::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
         AccessError::Slow => StatusCode::REQUEST_TIMEOUT,
-        AccessError::StaleKeyring | AccessError::Connections | AccessError::Streams => StatusCode::SERVICE_UNAVAILABLE,
+        AccessError::StaleKeyring | AccessError::AwaitingRestore | AccessError::Connections | AccessError::Streams => {
+            StatusCode::SERVICE_UNAVAILABLE
+        }
     }
 }
 
@@ -129,6 +147,10 @@ pub(crate) mod tests {
         fn count_refusal(&self, _: &'static str) {}
 
         fn is_secured(&self) -> bool {
+            false
+        }
+
+        fn awaits_restore(&self) -> bool {
             false
         }
 

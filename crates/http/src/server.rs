@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use crate::callback::CallbackApi;
 use crate::connections::{BoundedListener, CONNECTIONS_MAX, PUBLIC_CONNECTIONS_MAX};
-use crate::guard::{CallerOrigin, HttpAccess, guard, with_origin};
+use crate::guard::{CallerOrigin, HttpAccess, guard, restore_gate, with_origin};
 use crate::segment::SegmentApi;
 use crate::segment::paths::PathNormaliser;
 use crate::webhook::WebhookApi;
@@ -117,12 +117,9 @@ impl HttpServer {
             .merge(callbacks)
             .merge(track::router(tracker, &path))
             .merge(inbox::router(inboxes, Arc::clone(&preferences), &path, request_max));
-        Self::bind_router(
-            address,
-            access,
-            paths.wrap(events.merge(public::router(preferences, surveys, &path))),
-            PUBLIC_CONNECTIONS_MAX,
-        )
+        let gate = from_fn_with_state(Arc::clone(&access.gatekeeper), restore_gate);
+        let router = paths.wrap(events.merge(public::router(preferences, surveys, &path))).layer(gate);
+        Self::bind_router(address, access, router, PUBLIC_CONNECTIONS_MAX)
     }
 
     fn bind_router(

@@ -141,11 +141,6 @@ impl ProviderCallbacks {
         Ok(())
     }
 
-    /// Whether the cluster has no documents yet. It may then be waiting for a restore, which a customer would prevent.
-    fn is_unused(&self) -> bool {
-        self.links.system.group().gate().definitions_version.0 == 0
-    }
-
     /// Verifies and parses a request off the async threads, because it may have a thousand items.
     async fn read(&self, mut callback: CallbackRequest) -> Result<ParsedCallback, WebhookError> {
         callback.reference.take_if(|reference| self.links.open_reference(reference).is_none());
@@ -193,11 +188,10 @@ impl ProviderCallbacks {
 
     /// Records a report, which is `None` if its message was not found.
     async fn record(&self, report: Option<OutcomeReport>) -> Result<ItemResult, InternalCallError> {
-        let is_known = match report {
-            Some(report) => retry(|| self.calls.report(report.clone())).await?,
-            None => false,
-        };
-        Ok(if is_known { Ok(()) } else { Err(UnmatchedReason::UnknownMessage) })
+        let Some(report) = report else { return Ok(Err(UnmatchedReason::UnknownMessage)) };
+        let has_effect = retry(|| self.calls.report(report.clone())).await?
+            || retry(|| self.calls.suppress_recipients(&report)).await?;
+        Ok(if has_effect { Ok(()) } else { Err(UnmatchedReason::UnknownMessage) })
     }
 
     async fn sends_by_id(

@@ -1,9 +1,10 @@
 //! Continuous backup. The controller (the leader of the system group) runs [rounds], in which each leader archives the
-//! new [log] entries of its Raft groups. Independently, leaders write [bases], which are full snapshots. `baton-backup`
-//! defines the files and how one round follows another.
+//! new [log] entries of its Raft groups. Independently, leaders write [bases], which are full snapshots. The controller
+//! also reports the archive's [predecessors]. `baton-backup` defines the files and how one round follows another.
 
 mod bases;
 mod log;
+mod predecessors;
 mod rounds;
 
 use std::collections::BTreeMap;
@@ -12,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_backup::archive::{ArchiveBase, ArchiveRound, ClusterArchive};
-use baton_backup::{AgeRecipients, S3Config, StoreAddress, StoreDirectory};
+use baton_backup::{AgeRecipients, BackupError, BackupErrorKind, S3Config, StoreAddress, StoreDirectory};
 use baton_config::ArchiveConfig;
 use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
@@ -32,6 +33,9 @@ pub const BASE_REQUEST: (&str, &str) = ("archive", "base request");
 
 /// The bases that one node writes at a time.
 const BASES_AT_ONCE: usize = 2;
+
+/// While nothing changes, only every so many intervals have a round. That one notices if the location is gone.
+const IDLE_INTERVALS: u32 = 15;
 
 /// How long a quorum may take to confirm a leader.
 const CONFIRM_MAX: Duration = Duration::from_secs(1);
@@ -72,6 +76,8 @@ pub struct Archiver {
     base_slots: Semaphore,
     /// The newest base that this node has written of each group, with the name of its archive.
     bases: Mutex<BTreeMap<u32, (String, ArchiveBase)>>,
+    /// The names of the predecessors that still existed when this node last looked.
+    predecessors: Mutex<Vec<String>>,
 }
 
 impl Archiver {
@@ -90,29 +96,56 @@ impl Archiver {
             location: OnceCell::new(),
             base_slots: Semaphore::new(BASES_AT_ONCE),
             bases: Mutex::default(),
+            predecessors: Mutex::default(),
         })
     }
 
     /// Returns the archiver's background jobs.
-    pub fn jobs(self: &Arc<Self>, runner: &JobRunner) -> [Job; 3] {
+    pub fn jobs(self: &Arc<Self>, runner: &JobRunner) -> [Job; 4] {
         let system = &self.customers.system;
         [
             Job::continuous("archive", self, Self::run_rounds).on_controller(system),
             Job::continuous("archive-retention", self, Self::expire).on_controller(system),
+            Job::continuous("archive-predecessors", self, Self::watch_predecessors).on_controller(system),
             Job::continuous("archive-progress", &(Arc::clone(self), runner.clone()), |(this, runner)| {
                 this.follow_rounds(runner)
             }),
         ]
     }
 
+    /// Opens an archive that was begun. It creates no directory, which might be below the mount point of a lost volume.
     async fn open(&self, name: &str) -> Result<ClusterArchive> {
-        let location = self
-            .location
-            .get_or_try_init(|| StoreDirectory::open_or_create(&self.target.address, &self.target.server))
-            .await?;
-        let subdirectory = location.subdirectory(name);
-        subdirectory.prepare()?;
-        Ok(ClusterArchive { location: subdirectory })
+        self.find(name).await?.ok_or_else(|| self.gone_error(name))
+    }
+
+    /// Returns `None` if the archive's directory or bucket does not exist.
+    async fn find(&self, name: &str) -> Result<Option<ClusterArchive>> {
+        let location = self.location().await.map(|location| location.subdirectory(name));
+        match location.and_then(|location| location.check_exists().map(|()| location)) {
+            Err(error) if error.kind == BackupErrorKind::NotFound => Ok(None),
+            location => Ok(Some(ClusterArchive { location: location? })),
+        }
+    }
+
+    async fn location(&self) -> Result<&StoreDirectory, BackupError> {
+        self.location.get_or_try_init(|| StoreDirectory::open(&self.target.address, &self.target.server)).await
+    }
+
+    fn address_of(&self, name: &str) -> String {
+        format!("{}/{name}", self.target.address)
+    }
+
+    fn gone_error(&self, name: &str) -> Box<dyn Error + Send + Sync> {
+        let address = self.address_of(name);
+        format!(
+            "{address} has disappeared, and all nodes must share archive.location: bring it back, or begin another \
+             archive with `baton cluster archive --new-base`"
+        )
+        .into()
+    }
+
+    fn interval(&self) -> Duration {
+        Duration::from_secs(self.target.config.interval_seconds.into())
     }
 
     /// The newest round that this node knows to be committed.

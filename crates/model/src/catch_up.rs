@@ -1,7 +1,7 @@
 //! The state of a cluster that was restored from a backup: the original cluster's id, and the optional *catch-up*
 //! phase, in which events are only stored until an operator lets processing resume.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -59,6 +59,10 @@ pub struct OverdueMessages {
     pub send: u64,
     /// Messages that would be dropped.
     pub drop: u64,
+    /// The dropped messages whose delivery had begun when the backup was taken.
+    pub attempted: u64,
+    /// The lists of providers that the dropped messages name. An empty list means the channel's providers.
+    pub routes: BTreeSet<Vec<String>>,
     /// Messages that a policy or a pause would defer.
     pub defer: u64,
     /// When the oldest message was due.

@@ -199,6 +199,12 @@ impl DataFormat {
     pub const RECEIVED_MESSAGES: Self = Self(10);
     /// The header image and the link buttons of a provider template.
     pub const TEMPLATE_COMPONENTS: Self = Self(10);
+    /// A restore stores the moment that it has restored, and its release can let journeys continue.
+    pub const CONTINUED_JOURNEYS: Self = Self(10);
+    /// An archive names its predecessors, and skips rounds while the cluster is idle.
+    pub const ARCHIVE_PREDECESSORS: Self = Self(10);
+    /// A consumer of the feed can be tied to an API key, and can begin at a restore.
+    pub const CONSUMER_OPTIONS: Self = Self(10);
 }
 
 impl fmt::Display for DataFormat {

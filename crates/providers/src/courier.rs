@@ -196,6 +196,11 @@ impl ProviderCourier {
         self.providers[*self.by_name.get(provider)?].provider.sender()
     }
 
+    /// Returns the rate of a provider for the whole cluster, if one is configured.
+    pub fn cluster_rate(&self, provider: &str) -> Option<ProviderRate> {
+        self.providers[*self.by_name.get(provider)?].cluster_rate.as_ref().map(|(rate, _)| *rate)
+    }
+
     /// Returns those of the providers in `names`, or else of the channel's providers, that can be tried.
     pub fn providers_of(&self, channel: &ChannelId, names: &[String]) -> Vec<String> {
         let order = self.provider_order(channel, names).unwrap_or_default();

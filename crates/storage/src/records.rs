@@ -112,7 +112,9 @@ pub use attempts::attempts;
 pub use attention::attention_write;
 pub use audit::{audit, audit_expiry, audit_write};
 pub use backlog::{BacklogEvent, backlog, backlog_event_write, backlog_events, backlogs, is_known_customer};
-pub use backups::{has_customers, offset_rows, restored_backup_id, restored_write, shard_rows, system_group_rows};
+pub use backups::{
+    event_name_rows, has_customers, offset_rows, restored_backup_id, restored_write, shard_rows, system_group_rows,
+};
 pub use catch_up::{caught_up_at, caught_up_write, restoration, restoration_write, take_restoration};
 pub use cluster::{
     ClusterRecord, NodeRecord, PlacedReplica, ShardRecord, cluster, cluster_write, node_deletion, node_write, nodes,

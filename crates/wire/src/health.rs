@@ -63,6 +63,7 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     if cluster.shards.is_empty() {
         findings.push(finding("there are no shards yet: not all nodes have joined".to_owned()));
     }
+    findings.extend(crate::catch_up::of_restore_wait(cluster));
     findings.extend(crate::catch_up::finding(cluster));
     findings.extend(cluster.shards.iter().filter_map(crate::catch_up::of_rebuild));
     let unready = cluster.nodes.iter().filter(|node| !node.ready);
@@ -101,7 +102,8 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
 
 /// Returns warnings that need attention although the cluster is healthy.
 pub fn delivery_warnings(cluster: &admin::Cluster) -> Vec<String> {
-    let mut warnings: Vec<_> = node_messages(cluster, |node| &node.delivery_warnings).collect();
+    let mut warnings = Vec::from_iter(crate::catch_up::of_possible_restore(cluster));
+    warnings.extend(node_messages(cluster, |node| &node.delivery_warnings));
     let reporting = || cluster.nodes.iter().filter(|node| !node.provider_digest.is_empty());
     let differing =
         reporting().zip(reporting().skip(1)).find(|(one, next)| one.provider_digest != next.provider_digest);

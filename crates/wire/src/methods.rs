@@ -221,6 +221,41 @@ pub const METHODS: &[MethodAccess] = &[
 /// Only admins may call a method that is missing from the table.
 const UNLISTED: MethodAccess = unary("an unknown method", ADMIN);
 
+/// The services about customers, which would answer wrongly or prevent a restore if they were called before it.
+/// `EventService` asks for a retry of each event instead.
+const CUSTOMER_SERVICES: [&str; 8] = [
+    "/baton.v1.ApprovalService/",
+    "/baton.v1.ContactService/",
+    "/baton.v1.ConversationService/",
+    "/baton.v1.CustomerService/",
+    "/baton.v1.FanOutService/",
+    "/baton.v1.FeedService/",
+    "/baton.v1.InboxService/",
+    "/baton.v1.MessageService/",
+];
+
+/// The methods of those services that the console, a backup or the setup of a new cluster need.
+const SETUP_METHODS: [&str; 13] = [
+    "/baton.v1.ApprovalService/List",
+    "/baton.v1.ContactService/ListPairs",
+    "/baton.v1.ConversationService/List",
+    "/baton.v1.CustomerService/ListErasures",
+    "/baton.v1.CustomerService/ListMembers",
+    "/baton.v1.CustomerService/ListSegments",
+    "/baton.v1.CustomerService/Search",
+    "/baton.v1.FanOutService/List",
+    "/baton.v1.FeedService/CreateConsumer",
+    "/baton.v1.FeedService/DeleteConsumer",
+    "/baton.v1.FeedService/ListConsumers",
+    "/baton.v1.MessageService/List",
+    "/baton.v1.MessageService/ListProviders",
+];
+
+/// Whether the callers of a method must try again while the cluster waits for its restore.
+pub fn waits_for_restore(path: &str) -> bool {
+    CUSTOMER_SERVICES.iter().any(|service| path.starts_with(service)) && !SETUP_METHODS.contains(&path)
+}
+
 /// The full names of the gRPC services, such as `baton.v1.EventService`.
 pub fn services() -> BTreeSet<&'static str> {
     let first_parts = METHODS.iter().filter_map(|method| method.path.split('/').nth(1));

@@ -53,6 +53,8 @@ async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() 
     assert!(operator(&new).run("event names").await.contains("Visited"));
     assert_eq!(visits(&new).await, 1);
 
+    operator(&new).until_archived().await;
+    visit(&old, "ada", 2).await;
     operator(&old).until_archived().await;
     old.kill().await;
     let release = format!("cluster release --failed-at {}", now());
@@ -146,6 +148,95 @@ async fn a_scrub_overrides_an_unreachable_archive_and_the_gap_gets_a_base() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_second_restore_takes_the_successor_and_health_names_the_predecessors_until_they_are_gone() {
+    let directory = tempfile::tempdir().unwrap();
+    let location = directory.path().display();
+    let mut node = archiving(directory.path(), "").await;
+    let mut predecessors = Vec::new();
+    for number in 1..=2 {
+        visit(&node, "ada", number).await;
+        predecessors.push(operator(&node).until_archived().await);
+        node.kill().await;
+        node = empty(directory.path(), "").await;
+        operator(&node).run(&format!("restore {location}")).await;
+        operator(&node).release().await;
+    }
+    predecessors.push(operator(&node).until_archived().await);
+    let backups = tempfile::tempdir().unwrap();
+    super::back_up(&node, backups.path(), &[]).await;
+    node.kill().await;
+    node = empty(directory.path(), "").await;
+    operator(&node).run(&format!("restore {}", backups.path().display())).await;
+    assert_eq!(visits(&node).await, 2);
+    let current = operator(&node).until_archived().await;
+    let listed = run(&node, &["backup", "list", &location.to_string()]).await.1;
+    assert_eq!([0, 1, 2, 3].map(|index| &listed["archives"][index]["current"]), [true, false, false, false]);
+    assert_eq!(run(&node, &["backup", "verify", &location.to_string()]).await.1["place"], current);
+
+    let health_names = async |expected: [bool; 3]| {
+        let health = operator(&node).try_run("cluster health").await.ok()?;
+        predecessors.iter().map(|archive| health.contains(archive)).eq(expected).then_some(())
+    };
+    eventually("health names all", async || health_names([true; 3]).await).await;
+    fs::remove_dir_all(&predecessors[1]).unwrap();
+    eventually("health names the others", async || health_names([true, false, true]).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn verify_reads_the_archive_beside_a_backup() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = archiving(directory.path(), "").await;
+    super::back_up(&node, directory.path(), &[]).await;
+    let verify = ["backup", "verify", directory.path().to_str().unwrap()];
+    assert_eq!(run(&node, &verify).await.0, 0);
+    let archive = operator(&node).until_archived().await;
+    fs::remove_file(&files(&Path::new(&archive).join("base"), ".rows")[0]).unwrap();
+    let (code, verified) = run(&node, &verify).await;
+    assert_eq!((code, &verified["place"]), (7, &json!(archive)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_location_that_has_disappeared_is_reported_and_only_an_operator_begins_another_archive() {
+    let directory = tempfile::tempdir().unwrap();
+    let location = directory.path().join("mount/archive");
+    let mut node = archiving(&location, "").await;
+    let first = operator(&node).until_archived().await;
+    node.stop().await;
+    fs::remove_dir_all(directory.path().join("mount")).unwrap();
+    node.start_again().await;
+    visit(&node, "ada", 1).await;
+    let is_reported = async || {
+        operator(&node).try_run("cluster health").await.err().filter(|health| health.contains("has disappeared"))
+    };
+    eventually("health reports it", is_reported).await;
+    assert!(!directory.path().join("mount").exists());
+
+    operator(&node).run("cluster archive --new-base").await;
+    assert_ne!(operator(&node).until_archived().await, first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idle_archive_writes_rarely_and_its_moment_still_advances() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut node = archiving(directory.path(), "").await;
+    let written = || files(directory.path(), "").len();
+    eventually("five rounds in a row write nothing", async || {
+        let before = written();
+        for _ in 0..5 {
+            operator(&node).until_archived().await;
+        }
+        (written() == before).then_some(())
+    })
+    .await;
+    visit(&node, "ada", 1).await;
+    let archive = operator(&node).until_archived().await;
+    node.kill().await;
+    let new = NodeProcess::start().await;
+    operator(&new).run(&format!("restore {archive}")).await;
+    assert_eq!(visits(&new).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_the_cluster_begins_its_own_archive() {
     let directory = tempfile::tempdir().unwrap();
     let mut node = archiving(directory.path(), "").await;
@@ -155,8 +246,10 @@ async fn a_copy_of_the_cluster_begins_its_own_archive() {
     command.arg("-a").args(["data", "node.toml"].map(|name| node.sink().with_file_name(name))).arg(copy.path());
     assert!(command.status().unwrap().success());
     node.start_again().await;
+    visit(&node, "ada", 1).await;
     let archive = operator(&node).until_archived().await;
     let copy = NodeProcess::open(copy).await;
+    visit(&copy, "ben", 1).await;
     assert_ne!(operator(&copy).until_archived().await, archive);
     assert_eq!(operator(&node).until_archived().await, archive);
     assert_eq!(run(&node, &["backup", "verify", &archive]).await.0, 0);

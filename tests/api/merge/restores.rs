@@ -44,7 +44,7 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
         let backup = back_up(&old, &format!("after-{number}")).await;
         splice(&before, &backup, shard_of(stale));
         for shard_count in [4, 3] {
-            let new = CustomerFixture::configured(shard_count, FRIDAY, "cluster.merge = 'on'").await;
+            let new = CustomerFixture::configured(shard_count, FRIDAY, "").await;
             new.run(&format!("cluster restore {}", backup.display())).await;
             new.settle().await;
             assert_eq!(new.sent(), [format!("{user}: Reminder")], "{stale} is stale, {shard_count} shards");
@@ -53,6 +53,4 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
             check(&new).await;
         }
     }
-    let not_opted_in = CustomerFixture::configured(4, FRIDAY, "").await;
-    assert!(not_opted_in.refusal(&format!("cluster restore {}", before.display())).await.contains("--merge"));
 }

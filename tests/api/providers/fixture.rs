@@ -31,6 +31,14 @@ pub(super) struct ProviderFixture {
 impl ProviderFixture {
     /// `settings` follow the table of the last account.
     pub(super) async fn start(nodes: usize, accounts: &[FakeAccount], settings: &str) -> Self {
+        let fixture = Self::empty(nodes, accounts, settings).await;
+        let documents = accounts.iter().fold(TEMPLATE.to_owned(), |all, account| all + &account.documents());
+        fixture.operator.apply(&documents).await;
+        fixture
+    }
+
+    /// The same without documents.
+    pub(super) async fn empty(nodes: usize, accounts: &[FakeAccount], settings: &str) -> Self {
         let tables: String = accounts.iter().map(FakeAccount::settings).collect();
         let mut config = LocalClusterConfig::new(baton(), nodes);
         let head = format!(
@@ -40,7 +48,6 @@ impl ProviderFixture {
         config.every_node.settings = format!("{head}\n{tables}{settings}").parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();
         let operator = TestCaller::new(cluster.node(1).endpoint());
-        operator.apply(&accounts.iter().fold(TEMPLATE.to_owned(), |all, account| all + &account.documents())).await;
         Self { client: operator.client(), operator, cluster }
     }
 

@@ -69,6 +69,26 @@ async fn complaint_applies_to_every_customer_and_channel_until_lifted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_complaint_about_a_message_that_the_backup_lacks_suppresses_its_address() {
+    let accounts = [FakeAccount::start("postmark").await];
+    let [postmark] = &accounts;
+    let old = ProviderFixture::start(1, &accounts, "").await;
+    let backups = old.cluster.directory().join("backups");
+    old.operator.run(&format!("backup {}", backups.display())).await;
+    old.add_customer("ada", postmark, &json!({})).await;
+    old.send("ada", "postmark").await;
+
+    let new = ProviderFixture::empty(1, &accounts, "").await;
+    new.operator.run(&format!("restore {}", backups.display())).await;
+    let metadata = &body(&postmark.take_requests()[0])["Metadata"];
+    for (email, metadata) in [("ada@example.org", metadata), ("eve@example.org", &json!({"baton": "forged"}))] {
+        let complaint = json!({"RecordType": "SpamComplaint", "Email": email, "Metadata": metadata});
+        ProviderWebhook::signed(postmark, "", &complaint).deliver(&new).await;
+    }
+    assert_eq!(entries(&new.operator).await, ["ada@example.org complaint everything"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_retry_by_filter_leaves_out_what_was_written_to_a_suppressed_address() {
     let accounts = [FakeAccount::start("resend").await];
     let [resend] = &accounts;

@@ -11,7 +11,7 @@ use baton_ports::replica::read_rows;
 use baton_rpc::status::RpcError;
 use baton_shard_protocol::gate::EpochGate;
 use baton_storage::records::suppression_list::backed_up_group_rows;
-use baton_storage::records::{keyring_rows, offset_rows, shard_rows, system_group_rows};
+use baton_storage::records::{event_name_rows, keyring_rows, offset_rows, shard_rows, system_group_rows};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use futures::stream::{StreamExt, once};
@@ -37,7 +37,7 @@ impl BackupService {
         let survivors = request.survivors;
         let (replica, ranges) = match part {
             BackupPart::Documents => (self.system.replica(), system_group_rows()),
-            BackupPart::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
+            BackupPart::Shard(shard) => (self.replica(shard)?, vec![shard_rows(), event_name_rows()]),
             BackupPart::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
             BackupPart::Keys => (self.system.replica(), vec![keyring_rows()]),
         };

@@ -23,13 +23,12 @@ use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use baton_shard_protocol::gate::EpochGate;
 use baton_storage::chunk::RowChunk;
-use baton_storage::records::archive::event_name_rows;
 use baton_storage::records::resharding::PieceShare;
 use baton_storage::records::suppression_list::{self, backed_up_rows};
 use baton_storage::records::{
-    LinkKey, ReadRowError, address_index_progress_write, gauge_coverage_write, has_customers, keyring_in, merges,
-    offset_rows, restored_backup_id, restored_write, shard_rows, supplement, system_group_rows, take_kill_switches,
-    take_link_key, take_opt_outs, take_restoration,
+    LinkKey, ReadRowError, address_index_progress_write, event_name_rows, feed, gauge_coverage_write, has_customers,
+    keyring_in, merges, offset_rows, restored_backup_id, restored_write, shard_rows, supplement, system_group_rows,
+    take_kill_switches, take_link_key, take_opt_outs, take_restoration,
 };
 use baton_wire::pb::admin::v1 as pb;
 use jiff::SignedDuration;
@@ -216,6 +215,7 @@ impl BackupService {
     ) -> Result<(), ClusterError> {
         let version = if last.is_some() { piece.as_of.definitions_version } else { DefinitionsVersion(0) };
         if let Some(switches) = last {
+            self.list.write(self.feed_start().into_iter().map(Into::into).collect()).await?;
             let now = self.clock.now();
             let call = AuditedCall::new(format!("restore {}", piece.backup), &piece.by);
             let restore = |placing: &mut TopologyUpdate| {
@@ -235,6 +235,12 @@ impl BackupService {
             ));
         }
         writer.write(rows, version).await.map_err(ClusterError::unavailable)
+    }
+
+    /// Turns on the change feed of a restored group, so that the backup's consumers get what happens before they are
+    /// reset. If there are none, the feed turns itself off again.
+    fn feed_start(&self) -> Option<RowWrite> {
+        (self.system.format() >= DataFormat::FEED).then(feed::restored_write)
     }
 
     /// Takes over the restore state of the backed-up cluster, if the piece contains one.
@@ -309,6 +315,7 @@ impl BackupService {
         writes.push(restored_write(backup));
         // The backup may have been taken before or while the index and the statistics were built.
         writes.extend([address_index_progress_write(None), gauge_coverage_write(None)]);
+        writes.extend(self.feed_start());
         // A piece of another shard may have come first.
         let definitions_version = as_of.definitions_version.max(replica.gate().definitions_version);
         let at = as_of.at;

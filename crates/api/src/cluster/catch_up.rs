@@ -1,25 +1,27 @@
 //! Finishes and previews a catch-up, the phase after a restore or a rebuild in which shards only store events. For a
 //! preview, each node reports on the shards that it leads, and the reports are added up.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::AuditedCall;
 use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, DecisionEnvironment, DeliveryPermit};
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
+use baton_model::format::DataFormat;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
 use baton_rpc::method;
 use baton_rpc::request;
-use baton_rpc::request::invalid_field;
+use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, backlog_events, backlogs, load_customer};
 use baton_wire::instant;
@@ -39,7 +41,12 @@ impl ClusterService {
         let failed_at = request::parse_optional_timestamp("failure_time", request.failure_time)?
             .ok_or_else(|| invalid_field("failure_time", "is required"))?;
         let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
-        self.system.administer(AuditedCall::new("release", by), |placing| placing.release_restore(finish)).await?;
+        let continued = parse_journeys(&request.continued_journeys)?;
+        if !continued.is_empty() {
+            self.system.check_format(DataFormat::CONTINUED_JOURNEYS)?;
+        }
+        let call = AuditedCall::new("release", by);
+        self.system.administer(call, |placing| placing.release_restore(finish, continued)).await?;
         Ok(pb::ReleaseRestoreResponse {})
     }
 
@@ -48,13 +55,18 @@ impl ClusterService {
         request: Request<pb::PreviewCatchUpRequest>,
     ) -> Result<pb::CatchUpPreview, RpcError> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
-        let here = self.preview_led(request::parse_optional_timestamp("drop_before", request.get_ref().drop_before)?);
+        let drop_before = request::parse_optional_timestamp("drop_before", request.get_ref().drop_before)?;
+        let here = self.preview_led(drop_before, parse_journeys(&request.get_ref().continued_journeys)?);
         let there = method!(ClusterServiceClient::preview_catch_up);
         self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await
     }
 
     /// What finishing now would do in the shards that this node leads.
-    async fn preview_led(&self, drop_before: Option<Timestamp>) -> Result<pb::CatchUpPreview, RpcError> {
+    async fn preview_led(
+        &self,
+        drop_before: Option<Timestamp>,
+        continued: Vec<JourneyId>,
+    ) -> Result<pb::CatchUpPreview, RpcError> {
         let topology = self.system.topology();
         let catch_up_of =
             |shard| topology.catch_up().or(topology.unreleased_rebuild(shard).map(|rebuild| rebuild.catch_up));
@@ -69,14 +81,36 @@ impl ClusterService {
             let mut snapshot = self.customers.environment_snapshot();
             snapshot.settings.catch_up =
                 Some(CatchUpPhase { finish: Some(CatchUpFinish { at: snapshot.at, drop_before }), ..catch_up });
+            snapshot.settings.continued_journeys.clone_from(&continued);
             let list = Arc::clone(&self.list);
             let scan_shard = move |records: &dyn Records| {
                 add_shard(records, &list, &snapshot.environment(), &mut preview).map(|()| preview)
             };
             preview = served.scan(scan_shard).await.map_err(ClusterError::unavailable)?;
         }
-        Ok(to_pb(preview))
+        let restored_time = topology.catch_up().and(topology.restore_source.restored_time);
+        let lost = drop_before.zip(restored_time).and_then(|(end, start)| end.duration_since(start).try_into().ok());
+        Ok(to_pb(preview, |channel, messages| self.sendable(channel, messages, lost?)))
     }
+
+    /// The most of these messages that their providers' rates have allowed in the lost time. `None` unless each has a
+    /// rate.
+    fn sendable(&self, channel: &ChannelId, messages: &OverdueMessages, lost: Duration) -> Option<u64> {
+        let courier = &self.providers.courier;
+        let routes: Vec<_> = messages.routes.iter().map(|names| courier.providers_of(channel, names)).collect();
+        if routes.iter().any(Vec::is_empty) {
+            return None;
+        }
+        let providers: BTreeSet<_> = routes.into_iter().flatten().collect();
+        let nodes = self.system.topology().nodes.len() as u64;
+        providers.iter().map(|provider| Some(courier.cluster_rate(provider)?.attempts_max(lost, nodes))).sum()
+    }
+}
+
+/// Returns the ids sorted, and each once.
+fn parse_journeys(ids: &[String]) -> Result<Vec<JourneyId>, RequestError> {
+    let parsed: Result<BTreeSet<JourneyId>, _> = ids.iter().map(|id| id.parse()).collect();
+    Ok(parsed.map_err(|error| invalid_field("continued_journeys", error))?.into_iter().collect())
 }
 
 fn add_shard(
@@ -130,7 +164,10 @@ fn is_suppressed(
     Some(may_contact(&contact, recipient, taxonomy, &mut Vec::new()).is_err())
 }
 
-fn to_pb(preview: CatchUpPreview) -> pb::CatchUpPreview {
+fn to_pb(
+    preview: CatchUpPreview,
+    sendable: impl Fn(&ChannelId, &OverdueMessages) -> Option<u64>,
+) -> pb::CatchUpPreview {
     let CatchUpPreview { events, undated_events, skipped_customers, messages } = preview;
     let messages = messages.into_iter().map(|((journey, step, channel), counted)| pb::OverdueMessages {
         journey: journey.to_string(),
@@ -138,6 +175,8 @@ fn to_pb(preview: CatchUpPreview) -> pb::CatchUpPreview {
         channel: channel.to_string(),
         send: counted.send,
         drop: counted.drop,
+        attempted: counted.attempted,
+        sendable: sendable(&channel, &counted),
         defer: counted.defer,
         first_due_time: counted.first_due.map(instant::to_pb),
         customer_ids: counted.customers.iter().map(ToString::to_string).collect(),
@@ -165,6 +204,9 @@ fn sum(previews: Vec<pb::CatchUpPreview>) -> pb::CatchUpPreview {
 fn add(known: &mut pb::OverdueMessages, more: pb::OverdueMessages) {
     known.send += more.send;
     known.drop += more.drop;
+    known.attempted += more.attempted;
+    // Each node has the rates of the whole cluster, for the providers of the messages that it drops.
+    known.sendable = known.sendable.zip(more.sendable).map(|(one, other)| one.max(other));
     known.defer += more.defer;
     let times = known.first_due_time.into_iter().chain(more.first_due_time);
     known.first_due_time = times.min_by_key(|time| (time.seconds, time.nanos));

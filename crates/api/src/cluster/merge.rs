@@ -28,6 +28,11 @@ pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster
             Ok(theirs) => {
                 view.definitions_version = view.definitions_version.max(theirs.definitions_version);
                 view.archive = view.archive.or(theirs.archive);
+                if view.definitions_version > 0 {
+                    view.restore_wait = pb::RestoreWait::Unspecified.into();
+                } else {
+                    view.restore_wait = view.restore_wait.max(theirs.restore_wait);
+                }
                 nodes.extend(theirs.nodes.into_iter().filter(|node| node.id == id).map(|node| (id, node)));
                 let led = theirs.shards.into_iter().filter(|shard| shard.leader == id);
                 for shard in led {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use baton_control::system::audit;
 use baton_control::system::topology::Topology;
 use baton_delivery::provider_health::FailingProvider;
+use baton_jobs::archive::Archiver;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::balancer::BalancerSettings;
@@ -78,6 +79,7 @@ impl ClusterService {
             closed: self.guard.is_secured(),
             archive: self.vitals.archive_age().map(|age| archive_to_pb(topology.archive.clone(), age)),
             restore_source: source_to_pb(topology.restore_source.clone()),
+            restore_wait: self.guard.restore_wait().unwrap_or_default().into(),
         }
     }
 
@@ -109,6 +111,7 @@ impl ClusterService {
                 self.providers.inbound_warnings(self.definitions.newest().current()),
                 self.syncs.warnings(),
                 self.feed.warnings(),
+                self.archiver.as_deref().map(Archiver::warnings).unwrap_or_default(),
                 self.conversations.warnings(),
                 self.embeddings.warnings(),
                 self.definitions.newest().current().rebuild_warnings(),
@@ -230,6 +233,7 @@ fn source_to_pb(source: RestoreSource) -> Option<pb::RestoreSource> {
         round,
         unadopted_version: source.unadopted_version.0,
         rehearsal: source.is_rehearsal,
+        restored_time: source.restored_time.map(instant::to_pb),
     })
 }
 

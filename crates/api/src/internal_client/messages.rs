@@ -74,6 +74,17 @@ impl InternalClient {
         }
     }
 
+    /// Acts on a verified report whose message the cluster does not have, because it was lost with the old cluster or
+    /// has expired. Returns whether the report has suppressed an address.
+    pub async fn suppress_recipients(&self, report: &OutcomeReport) -> Result<bool, InternalCallError> {
+        let statements = self.messages.statements_for_recipients(report);
+        if statements.is_empty() {
+            return Ok(false);
+        }
+        let written = self.messages.list.write_statements(statements).await;
+        written.map(|_| true).map_err(|error| InternalCallError { reason: error.to_string() })
+    }
+
     /// Whether the customer grants a purpose now.
     pub async fn has_consent(&self, customer: &CustomerId, purpose: &PurposeId) -> Result<bool, InternalCallError> {
         let request = pb::GetCustomerRequest { customer_id: customer.to_string(), ..Default::default() };

@@ -119,17 +119,7 @@ impl MessageService {
                 Err(error) => return Err(error),
             }
         }
-        let statement = |written: &String| {
-            Some(SuppressionStatement {
-                address: self.list.destination(ChannelKind::Email, written, &Fields::new())?.address,
-                action: action.clone(),
-                at: report.at,
-                id: format!("message {}", report.send),
-                by: "report".to_owned(),
-                detail: String::new(),
-            })
-        };
-        let named: Vec<SuppressionStatement> = report.origin.recipients.iter().filter_map(statement).collect();
+        let named = self.statements_for_recipients(report);
         if !named.is_empty() {
             return self.list.write_concealed_statements(named).await.map_err(unavailable);
         }
@@ -151,6 +141,21 @@ impl MessageService {
         }
         let keys = tombstone.addresses.iter().map(|address| address.key).collect();
         self.list.erase(vec![tombstone], keys).await.map_err(unavailable)
+    }
+
+    /// The entries that a report calls for if its message is not known, for the email addresses that it names.
+    pub(crate) fn statements_for_recipients(&self, report: &OutcomeReport) -> Vec<SuppressionStatement> {
+        let statement = |written: &String| {
+            Some(SuppressionStatement {
+                address: self.list.destination(ChannelKind::Email, written, &Fields::new())?.address,
+                action: action(None, report.status).filter(|_| self.list.exists())?,
+                at: report.at,
+                id: format!("message {}", report.send),
+                by: "report".to_owned(),
+                detail: String::new(),
+            })
+        };
+        report.origin.recipients.iter().filter_map(statement).collect()
     }
 
     /// Searches the customer's events for an address that has since changed, of which the send keeps only a hash.

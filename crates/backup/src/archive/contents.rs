@@ -16,7 +16,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::changes::ChangeSorter;
 use super::rows::{self, LogPiece, RowStream, decode_error};
 use super::{ArchivedPosition, ClusterArchive, REQUESTS_AT_ONCE, RestorePlan, SUPPRESSION_GROUP, SYSTEM_GROUP};
-use crate::{AgeIdentities, BackupError, BackupManifest, BackupPart, PieceStream};
+use crate::settings::{DAY_MS, HOUR_MS};
+use crate::{AgeIdentities, BackupError, BackupManifest, BackupPart, PieceStream, StoredSettings};
 
 const KEYS: &str = "keys";
 
@@ -82,8 +83,8 @@ impl ArchiveContents {
         Ok(Self { settings, ..contents })
     }
 
-    /// Returns the manifest of the equivalent backup, for a cluster with the settings `target`.
-    pub fn manifest(&self, target: &admin::Settings) -> BackupManifest {
+    /// Returns the manifest of the equivalent backup.
+    pub fn manifest(&self) -> Result<BackupManifest, BackupError> {
         let newest = &self.plan.newest;
         let part = |group| {
             let plan = &self.plan.groups[&group];
@@ -107,7 +108,10 @@ impl ArchiveContents {
             self.plan.groups.range(..SUPPRESSION_GROUP).map(|(group, _)| part(*group)).collect();
         let shards = parts.iter().filter_map(|part| part.shard).collect();
         let keys = BackupPart { file: KEYS.to_owned(), bytes: 0, ..part(SYSTEM_GROUP) };
-        BackupManifest::new(id, &cluster, target, parts).with_shards(shards).with_extras(Some(keys), None, Vec::new())
+        let mut manifest = BackupManifest::new(id, &cluster, &admin::Settings::default(), parts);
+        manifest.time = Some(self.plan.restorable_time);
+        manifest.settings = self.settings()?;
+        Ok(manifest.with_shards(shards).with_extras(Some(keys), None, Vec::new()))
     }
 
     /// The pieces of a part of that manifest.
@@ -143,27 +147,27 @@ impl ArchiveContents {
             .await
     }
 
-    /// The request that gives a cluster the archived settings.
-    pub fn settings(&self, by: String) -> Result<admin::SetSettingsRequest, BackupError> {
+    fn settings(&self) -> Result<StoredSettings, BackupError> {
         let cluster = records::cluster(&self.settings)
             .map_err(decode_error)?
             .ok_or_else(|| decode_error("it has no settings"))?;
         let merge = records::merges::settings(&self.settings).map_err(decode_error)?;
         let retention = records::expiry::settings(&self.settings).map_err(decode_error)?;
-        Ok(admin::SetSettingsRequest {
-            by,
-            fallback_zone: Some(cluster.fallback_zone),
-            trigger_max_age_hours: Some(cluster.trigger_max_age_hours),
-            dedup_days: Some(cluster.dedup_days),
-            history_days: Some(cluster.history_days),
-            records_days: Some(cluster.records_days),
-            erase_days: Some(records::scrubs::scrubs(&self.settings).map_err(decode_error)?.erase_days),
-            merge: Some(merge.mode.to_string()),
-            merge_subscribers: Some(merge.subscribers.name().to_owned()),
-            merge_blocked_ids: Some(merge.blocked_ids.join(",")),
-            visitor_days: Some(retention.visitor_days),
-            silent_days: Some(retention.silent_days),
-        })
+        let days = |days: u32| i64::from(days) * DAY_MS;
+        Ok(StoredSettings::new(&admin::Settings {
+            fallback_zone: cluster.fallback_zone,
+            trigger_max_age_ms: i64::from(cluster.trigger_max_age_hours) * HOUR_MS,
+            dedup_retention_ms: days(cluster.dedup_days),
+            history_retention_ms: days(cluster.history_days),
+            records_retention_ms: days(cluster.records_days),
+            erase_deadline_ms: days(records::scrubs::scrubs(&self.settings).map_err(decode_error)?.erase_days),
+            merge: merge.mode.to_string(),
+            merge_subscribers: merge.subscribers.name().to_owned(),
+            merge_blocked_ids: merge.blocked_ids,
+            visitor_retention_ms: days(retention.visitor_days),
+            silent_retention_ms: days(retention.silent_days),
+            ..Default::default()
+        }))
     }
 
     /// The newest documents, if they had not reached all the customers whom they concern, as during a broadcast.

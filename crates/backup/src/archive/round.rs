@@ -14,6 +14,9 @@ pub struct ArchiveRound {
     format: u32,
     /// The name of its archive.
     pub archive: String,
+    /// The names of the archives that this one continues, each with the last of its rounds that this one replaces.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub predecessors: BTreeMap<String, u64>,
     /// From 1, without gaps.
     pub number: u64,
     /// When it began, by the wall clock.
@@ -22,6 +25,9 @@ pub struct ArchiveRound {
     pub restorable_time: Option<Timestamp>,
     /// The id of the cluster.
     pub cluster: String,
+    /// The id of the first cluster in its chain of restores, if it was restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<String>,
     /// The groups of the shards that owned the slots when it began.
     pub shards: BTreeSet<u32>,
     /// The data format of the rows.
@@ -197,6 +203,13 @@ impl ArchiveRound {
         }
     }
 
+    /// Whether `next` would add nothing to this round, provided that no group has changed.
+    pub fn is_as_good_as(&self, next: &Self) -> bool {
+        self.restorable_time == Some(self.time)
+            && self.shards == next.shards
+            && !next.groups.values().any(|state| next.needs_base(state))
+    }
+
     /// Whether a group had more entries than this round could take.
     pub fn has_backlog(&self) -> bool {
         self.groups.values().any(|state| state.round == self.number && state.complete.0 < self.number)
@@ -212,7 +225,8 @@ impl ArchiveRound {
         self.starts.last().map_or(0, |(_, round)| *round)
     }
 
-    pub(super) fn all_groups(&self) -> impl Iterator<Item = u32> {
+    /// The groups that a restore needs.
+    pub fn all_groups(&self) -> impl Iterator<Item = u32> {
         self.shards.iter().copied().chain([super::SYSTEM_GROUP, super::SUPPRESSION_GROUP])
     }
 

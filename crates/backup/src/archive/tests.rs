@@ -76,7 +76,7 @@ impl FakeCluster {
                 self.round.add(report);
             }
         }
-        assert!(self.archive.append(&self.round).await.unwrap());
+        assert_eq!(self.archive.append(&self.round).await, Ok(AppendOutcome::Stored));
         self.archive.expire(self.round.first_retained()).await.unwrap();
     }
 
@@ -203,9 +203,12 @@ async fn a_round_is_written_once_and_old_bases_expire() {
 
     let mut of_copy = round.clone();
     of_copy.logs.clear();
-    assert_eq!((archive.append(&of_copy).await, archive.append(round).await), (Ok(false), Ok(true)));
+    assert_eq!(
+        (archive.append(&of_copy).await, archive.append(round).await),
+        (Ok(AppendOutcome::Taken), Ok(AppendOutcome::Stored))
+    );
     of_copy.number = 3;
-    assert_eq!(archive.append(&of_copy).await, Ok(false));
+    assert_eq!(archive.append(&of_copy).await, Ok(AppendOutcome::Gone));
 }
 
 fn first_round() -> ArchiveRound {

@@ -21,6 +21,9 @@ pub(crate) struct ServeArgs {
     /// Initialise a single-node cluster if the data directory is empty; otherwise this flag has no effect
     #[arg(long)]
     init: bool,
+    /// Ask callers to try again until the cluster is restored or has documents, as `cluster.await_restore` does
+    #[arg(long)]
+    await_restore: bool,
     /// File with a wall clock offset in milliseconds, which is re-read continually (for tests only)
     #[arg(long, value_name = "FILE")]
     test_clock_offset: Option<PathBuf>,
@@ -29,7 +32,8 @@ pub(crate) struct ServeArgs {
 impl ServeArgs {
     pub(crate) async fn run(self) -> Result<CliExit, CliError> {
         let offset = self.test_clock_offset.map(|file| ("clock.test_offset_file", json!(file)));
-        let flags: Vec<(&str, Value)> = offset.into_iter().collect();
+        let await_restore = self.await_restore.then_some(("cluster.await_restore", json!(true)));
+        let flags: Vec<(&str, Value)> = offset.into_iter().chain(await_restore).collect();
         let loaded = LoadedConfig::load(self.config.as_deref(), &flags);
         let loaded = loaded.map_err(|error| super::config::refused(&error))?;
         super::start_logs(&loaded.config.telemetry)?;

@@ -180,6 +180,9 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
             .iter()
             .map(|(address, round)| ("restored archive".to_owned(), format!("{address}, round {round}"))),
     );
+    let continued = restore_source.continued_journeys.iter();
+    descriptions
+        .extend(continued.map(|journey| (format!("journey {journey}"), "continued after the restore".to_owned())));
     descriptions.extend(restore_source.is_rehearsal.then(|| ("rehearsal".to_owned(), "on".to_owned())));
     descriptions.insert("access".to_owned(), if keyring.is_secured { "secured" } else { "unsecured" }.to_owned());
     descriptions.extend(keyring.keys.values().map(|key| {

@@ -189,10 +189,20 @@ impl SystemGroup {
         self.topology.borrow().slots.shard_of(customer)
     }
 
+    /// Returns whether documents have ever been published or restored.
+    pub fn has_documents(&self) -> bool {
+        self.group().gate().definitions_version.0 > 0
+    }
+
+    /// Returns whether a restore has begun, and has not yet published its documents.
+    pub fn is_being_restored(&self) -> bool {
+        !self.has_documents() && self.topology().restore_source.has_begun
+    }
+
     /// Returns whether the cluster may write an archive. A rehearsal (a trial restore) may not, and nor may a cluster
     /// without documents, which may be waiting for a restore.
     pub fn may_archive(&self) -> bool {
-        self.group().gate().definitions_version.0 > 0 && !self.topology().restore_source.is_rehearsal
+        self.has_documents() && !self.topology().restore_source.is_rehearsal
     }
 
     /// Subscribes to changes of the topology.

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::backup::S3Args;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, ProcessEnv};
-use baton_backup::{BackupManifest, BackupPart, StoreAddress, StoreDirectory, series};
+use baton_backup::{BackupManifest, BackupPart, CompleteBackup, StoreAddress, StoreDirectory, series};
 use download::{BackupOutcome, DownloadArgs};
 
 /// Back up the cluster to a directory or S3, without stopping it.
@@ -31,6 +31,8 @@ pub struct BackupArgs {
     #[arg(long)]
     full: bool,
     /// Add to the newest backup only what no service can send again: opt-outs, confirmations, merges and erasures
+    ///
+    /// It also has the current settings and keys. After a split, a whole backup with the same encryption is taken.
     #[arg(long, conflicts_with_all = ["full", "keep", "survivors_of"])]
     supplement: bool,
     #[command(flatten)]
@@ -71,6 +73,7 @@ impl BackupArgs {
         )
         .await?;
         let older = if self.full { None } else { series::newest_for_cluster(&location, &cluster.id).await };
+        let mut reading = self.reading;
         if self.supplement {
             let none = || {
                 CliError::new(
@@ -79,16 +82,15 @@ impl BackupArgs {
                     "take one first, without --supplement",
                 )
             };
-            let added = self.reading.supplement(connection, &older.ok_or_else(none)?, process_env.now).await?;
-            let address = added.location.address().to_string();
-            let text = format!(
-                "wrote the opt-outs, confirmations, merges and erasures ({}) to {address}",
-                HumanBytes(added.manifest.bytes())
-            );
-            return Ok(CommandOutput::new(json!({"place": address, "bytes": added.manifest.bytes()}), text));
+            let older = older.as_ref().ok_or_else(none)?;
+            reading = reading.like(&older.manifest);
+            // A supplement has the shards of its backup, so after a split a whole backup is taken instead.
+            if cluster.shards.iter().map(|shard| shard.id).eq(older.manifest.shards()) {
+                return Ok(supplement_output(&reading.supplement(connection, &cluster, older, process_env.now).await?));
+            }
         }
         let to = series::next_directory(&location, process_env.now).await?;
-        let taken = self.reading.run(connection, &to, older.as_ref()).await?;
+        let taken = reading.run(connection, &to, older.as_ref(), process_env.now).await?;
         let deleted = match self.keep {
             Some(keep) => series::delete_older(&location, &taken.manifest, keep.get()).await?,
             None => Vec::new(),
@@ -104,6 +106,13 @@ impl BackupVerb {
             Self::Verify(verb) => verb.run(process_env).await,
         }
     }
+}
+
+fn supplement_output(CompleteBackup { location, manifest }: &CompleteBackup) -> CommandOutput {
+    let address = location.address().to_string();
+    let bytes = HumanBytes(manifest.bytes());
+    let text = format!("wrote the opt-outs, confirmations, merges, erasures, settings and keys ({bytes}) to {address}");
+    CommandOutput::new(json!({"place": address, "bytes": manifest.bytes()}), text)
 }
 
 /// Builds the output for a finished backup. `deleted` names the older backups that were pruned.
@@ -127,7 +136,8 @@ pub(super) fn backup_output(location: &StoreDirectory, taken: &BackupOutcome, de
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if manifest.lost.is_empty() { CliExit::Success } else { CliExit::Incomplete };
-    let value = json!({"backup": manifest, "deleted": deleted, "place": address.to_string(), "unchanged": unchanged});
+    let value = json!({"backup": manifest, "bytes": bytes.0, "deleted": deleted, "place": address.to_string(),
+        "unchanged": unchanged});
     CommandOutput { exit, ..CommandOutput::new(value, text) }
 }
 

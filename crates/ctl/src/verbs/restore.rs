@@ -37,12 +37,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 const WITHOUT_KILL_SWITCH: &str = "warning: the kill switch is off, so overdue messages may be sent as soon as the \
     restore ends, even to those who have opted out since the backup. To prevent that, run \
-    `baton cluster kill-switch --everything --reason restored` before it ends";
+    `baton cluster kill-switch --everything --reason restored` before it ends, or start the nodes of a restore with \
+    `cluster.await_restore`";
 
 /// Restore an archive or a backup into a newly initialised cluster.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
-    /// An archive or backup, or a directory or `s3://bucket/path` with one archive or the backups of one cluster
+    /// An archive or backup, or a directory or `s3://bucket/path` with the archives or the backups of one cluster
     #[arg(value_name = "LOCATION")]
     place: StoreAddress,
     /// Number of shards to restore in parallel
@@ -77,10 +78,10 @@ impl RestoreArgs {
         let location = StoreDirectory::open(&self.place, &server).await?;
         let target = fetch_cluster(connection).await?;
         let settings = settings(connection).await?;
-        let input = self.open(location, &target, &settings).await?;
+        let input = self.open(location, &target).await?;
         let backup = &input.backup;
         let manifest = &backup.manifest;
-        let keys = self.keys.part_to_restore(manifest, &target, input.archive.is_some())?;
+        let keys = self.keys.part_to_restore(manifest, &target, input.waits_for_release())?;
         let sender = PieceSender::new(connection, &input, settings.shard_count, &self.by);
         if let Some(keys) = keys.filter(|_| self.keys.only_keys) {
             return Ok(keys::build_output(backup, &self.keys.restore(&sender, keys).await?));
@@ -95,15 +96,16 @@ impl RestoreArgs {
             erasures.add_archive(contents, input.source.archive.clone()).await?;
         }
         erasures.check_format(&target)?;
+        let changed_settings = input.changed_settings(&settings).await?;
         self.begin(connection, &input, &target).await?;
         let bar = bar(manifest.bytes(), "restoring {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
         let (shards, documents): (Vec<&BackupPart>, Vec<&BackupPart>) =
             manifest.parts.iter().partition(|part| part.shard.is_some());
         let restore = |part| sender.restore(part, &bar);
         stream::iter(shards).map(restore).buffer_unordered(self.at_once.get()).try_collect::<()>().await?;
-        if let Some(contents) = &input.archive {
+        if let Some(changed) = changed_settings {
             let call = async |node: baton_client::Node, request| node.cluster().set_settings(request).await;
-            connection.client().ask(contents.settings(self.by.clone())?, call).await?;
+            connection.client().ask(admin::SetSettingsRequest { by: self.by.clone(), ..changed }, call).await?;
         }
         // Restore the keys after the shards, so that no service can send an event to a shard that is still empty.
         let keys = match keys {
@@ -121,22 +123,23 @@ impl RestoreArgs {
             }
         }
         bar.finish_and_clear();
-        let version = manifest.parts.iter().map(|part| part.definitions_version).max().unwrap_or(0);
-        let is_active = wait_until_active(connection, version).await?;
+        let is_active = wait_until_active(connection, manifest.definitions_version()).await?;
         let catch_up = baton_wire::catch_up::finding(&fetch_cluster(connection).await?).map(|finding| finding.text);
         let output = erasures.finish(connection, build_output(&input, is_active, catch_up)).await;
         Ok(keys::add_to(output, backup, keys.as_ref()))
     }
 
-    /// Announces the restore's source to the cluster, or warns if the cluster will send messages immediately.
+    /// Announces the restore's source to the cluster, and warns if the cluster will send messages immediately.
     async fn begin(
         &self,
         connection: &ClusterConnection,
         input: &RestoreInput,
         target: &admin::Cluster,
     ) -> Result<(), CliError> {
-        let is_plain = input.source == admin::RestoreSource::default();
-        if !is_plain || target.restore_source.is_some() || input.supplement.is_some() {
+        let is_plain = !input.waits_for_release() && !self.rehearsal;
+        // The cluster then asks its callers to try again until it has documents, which not every backup brings.
+        let closes_gate = target.format >= DataFormat::ARCHIVES.0 && input.backup.manifest.definitions_version() > 0;
+        if closes_gate || !is_plain || target.restore_source.is_some() || input.supplement.is_some() {
             let request = admin::BeginRestoreRequest { by: self.by.clone(), source: Some(input.source.clone()) };
             connection.client().ask(request, async |node, request| node.backups().begin_restore(request).await).await?;
         }
@@ -165,7 +168,7 @@ fn build_output(input: &RestoreInput, is_active: bool, catch_up: Option<String>)
     let catching_up = catch_up.is_some();
     let missing =
         format_shards(lost).map(|ids| format!("the customers of {ids} were lost before the backup was taken"));
-    let restored_time = input.archive.as_ref().map(|contents| contents.plan.restorable_time);
+    let restored_time = backup.manifest.time;
     let moment = restored_time.map(|time| {
         format!("it has everything that was acknowledged before {time:.3}: have your services send later events again")
     });
@@ -212,13 +215,6 @@ fn check_compatible(
     if cluster.definitions_version > 0 {
         let message = format!("the cluster already has documents (version {})", cluster.definitions_version);
         return refused(message, "initialise a new cluster, and restore the backup before you publish anything");
-    }
-    if let Some([name, wanted, found]) = manifest.first_differing_setting(settings) {
-        let message = format!("the backup was taken with {name} {wanted}, but the cluster has {found}");
-        if name == "merge" {
-            return refused(message, "set it with `baton cluster settings --merge`; `unset` means `off`");
-        }
-        return refused(message, "initialise a cluster with the `settings` in the backup's manifest.json");
     }
     Ok(())
 }

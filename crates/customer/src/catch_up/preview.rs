@@ -1,6 +1,7 @@
 //! Previews which overdue messages would go out if the catch-up after a restore were finished now. It decides on copies
 //! of the customers.
 
+use baton_governance::was_attempted;
 use baton_model::catch_up::{CatchUpPreview, OverdueMessages};
 use baton_model::event::Event;
 use baton_model::ids::SendId;
@@ -8,7 +9,7 @@ use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
 use super::{STEPS_MAX, sort_by_occurrence};
-use crate::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment, PermitResponse};
+use crate::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DeliveryPermit, PermitResponse};
 
 /// Adds one customer's overdue messages to `preview`. `stored` has their undecided events with the receive times. In
 /// `environment`, the catch-up must be marked as finished.
@@ -17,16 +18,22 @@ pub fn add_to_preview(
     mut customer: Customer,
     stored: Vec<(Event, Timestamp)>,
     environment: &DecisionEnvironment<'_>,
-    is_suppressed: &dyn Fn(&CustomerId, &crate::DeliveryPermit) -> bool,
+    is_suppressed: &dyn Fn(&CustomerId, &DeliveryPermit) -> bool,
 ) {
     preview.events += stored.len() as u64;
     preview.undated_events += stored.iter().filter(|(event, _)| event.timestamp.is_none()).count() as u64;
+    let attempted: Vec<SendId> =
+        customer.sections().ledger.pending().filter(|send| was_attempted(&send.state)).map(|send| send.id).collect();
     let Some(dropped) = catch_up(&mut customer, sort_by_occurrence(stored, environment.settings), environment) else {
         preview.skipped_customers += 1;
         return;
     };
-    for send in dropped {
-        count(preview, &customer, send, |messages| messages.drop += 1);
+    for DeliveryPermit { send, providers, .. } in dropped {
+        count(preview, &customer, send, |messages| {
+            messages.drop += 1;
+            messages.attempted += u64::from(attempted.contains(&send));
+            messages.routes.insert(providers);
+        });
     }
     let pending: Vec<SendId> = customer.sections().ledger.pending().map(|send| send.id).collect();
     for send in pending {
@@ -57,8 +64,12 @@ fn count(preview: &mut CatchUpPreview, customer: &Customer, send: SendId, add: i
     add(messages);
 }
 
-/// Takes every step, and returns the sends that were dropped; `None` if a step fails.
-fn catch_up(customer: &mut Customer, events: Vec<Event>, environment: &DecisionEnvironment<'_>) -> Option<Vec<SendId>> {
+/// Takes every step, and returns the permits of the sends that were dropped; `None` if a step fails.
+fn catch_up(
+    customer: &mut Customer,
+    events: Vec<Event>,
+    environment: &DecisionEnvironment<'_>,
+) -> Option<Vec<DeliveryPermit>> {
     let mut dropped = Vec::new();
     for next in events.into_iter().map(|event| Some(Box::new(event))).chain([None]) {
         for _ in 0..STEPS_MAX {
@@ -66,7 +77,7 @@ fn catch_up(customer: &mut Customer, events: Vec<Event>, environment: &DecisionE
                 // The event was decided, or no step is left.
                 CommandResponse::Ingest(_) | CommandResponse::Unknown => break,
                 // A catch-up step returns a permit only for a send that it has dropped.
-                CommandResponse::Permit(PermitResponse::Given(permitted)) => dropped.push(permitted.send),
+                CommandResponse::Permit(PermitResponse::Given(permitted)) => dropped.push(*permitted),
                 CommandResponse::Done => {}
                 _ => return None,
             }

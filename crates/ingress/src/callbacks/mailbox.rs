@@ -73,7 +73,7 @@ impl MailboxReader {
         let callbacks = &self.callbacks;
         // Nothing is read before a possible restore. Without one, reading begins with what has arrived meanwhile.
         let mut first = None;
-        while callbacks.is_unused() {
+        while !callbacks.links.system.has_documents() {
             let now = callbacks.providers.clock.wall_now();
             first = Some(MailboxPosition::resume(first, self.mailbox.name(), session.examine().await?, now));
             callbacks.providers.set_mailbox_error(&self.provider, None);

@@ -52,7 +52,8 @@ impl ProviderCallbacks {
         if age == ItemAge::Earlier {
             return Ok(Err(UnmatchedReason::MovedEmail));
         }
-        if self.is_unused() {
+        // A customer would prevent a restore, even one that the cluster does not know to expect.
+        if !self.links.system.has_documents() {
             let reason = "no documents are published yet, so the cluster may be waiting for a restore".to_owned();
             return Err(InternalCallError { reason });
         }

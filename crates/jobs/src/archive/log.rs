@@ -15,6 +15,7 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_shard_protocol::gate::EpochGate;
 use baton_storage::records::kinds::RowKind;
 use baton_storage::records::{adoption, archive, offset_rows};
+use baton_wire::pb::peer::v1 as peer;
 use futures::future::join_all;
 use tokio::time::Instant;
 
@@ -35,9 +36,32 @@ struct LogTail {
 }
 
 impl Archiver {
-    /// Archives the shards that this node leads, as the controller has requested.
-    pub async fn handle_round(&self, manifest: &str) -> Result<String> {
-        Ok(serde_json::to_string(&self.write_log(&ArchiveRound::from_text(manifest)?, self.led_shards()).await?)?)
+    /// Archives or probes the shards that this node leads, as the controller has requested.
+    pub async fn handle_round(&self, request: &peer::ArchiveRound) -> Result<String> {
+        let round = ArchiveRound::from_text(&request.manifest)?;
+        Ok(serde_json::to_string(&self.report_on_shards(&round, request.is_probe).await?)?)
+    }
+
+    pub(super) async fn report_on_shards(&self, round: &ArchiveRound, is_probe: bool) -> Result<RoundReport> {
+        let shards = self.led_shards();
+        if is_probe { self.probe(round, shards).await } else { self.write_log(round, shards).await }
+    }
+
+    /// Writes nothing, and reports the groups that are unchanged since the last round.
+    pub(super) async fn probe(&self, round: &ArchiveRound, groups: Vec<GroupHandle>) -> Result<RoundReport> {
+        let mut report = RoundReport::default();
+        for tail in join_all(groups.into_iter().map(|group| self.tail(round, group))).await {
+            let Some(mut tail) = tail? else { continue };
+            let number = tail.group.id().0;
+            // The archive's own status is in the system group, whose log therefore always grows.
+            let has_rows = number == RaftGroup::System.number()
+                && tail.has_more()
+                && !self.read_more(&mut tail, round).await?.is_empty();
+            if !has_rows && !tail.has_more() && tail.state.base_after.is_some() {
+                report.groups.insert(number, tail.state);
+            }
+        }
+        Ok(report)
     }
 
     pub(super) async fn write_log(&self, round: &ArchiveRound, groups: Vec<GroupHandle>) -> Result<RoundReport> {

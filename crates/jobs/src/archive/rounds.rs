@@ -3,22 +3,27 @@
 //!
 //! A manifest is committed to the system group before it goes to the archive. A deposed controller can therefore write
 //! only a manifest that its successor writes too.
+//!
+//! A round is skipped if no group has changed. The archive then has everything up to that moment, and only its status
+//! advances.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_backup::archive::{ArchiveRound, ArchiveSchedule, ClusterArchive, RoundReport};
+use baton_backup::StoreDirectory;
+use baton_backup::archive::{AppendOutcome, ArchiveRound, ArchiveSchedule, ClusterArchive, RoundReport};
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
 use baton_storage::records::NodeRecord;
 use baton_storage::records::archive::{ArchiveStatus, round_write, status_write};
 use baton_storage::records::splits::SplitRecord;
+use baton_wire::pb::peer::v1 as peer;
 use futures::future::join_all;
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Archiver, BASE_REQUEST, Result};
+use super::{Archiver, BASE_REQUEST, IDLE_INTERVALS, Result};
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
@@ -40,22 +45,27 @@ impl Archiver {
         };
         let mut problem = String::new();
         let mut due = Instant::now();
+        let mut was_idle = false;
         loop {
-            let archive = with_timeout(self.open(&round.archive)).await?;
-            if round.number > 0 && !with_timeout(async { Ok(archive.append(&round).await?) }).await? {
-                tracing::warn!(
-                    archive = round.archive,
-                    "beginning a new archive: this one is gone, or another cluster writes to it"
-                );
+            let Some(archive) = with_timeout(self.store_manifest(&round)).await? else {
                 round = self.begin(Some(&round)).await?;
                 continue;
-            }
-            self.store_status(&round, problem).await?;
-            if !round.has_backlog() {
-                sleep_until(due).await;
-            }
-            due = Instant::now() + Duration::from_secs(self.target.config.interval_seconds.into());
-            let mut next = round.next(system.now(), &self.schedule());
+            };
+            self.store_status(&round, round.restorable_time, problem).await?;
+            let mut next = loop {
+                if !round.has_backlog() {
+                    sleep_until(due).await;
+                }
+                due = Instant::now() + self.interval();
+                let next = self.next_round(&round);
+                let is_idle = self.is_idle(&archive, &round, &next).await?;
+                // A restore takes the offsets of sources from the last round but one, so the first idle round is kept.
+                if !is_idle || !was_idle || next.time >= round.time + self.interval() * IDLE_INTERVALS {
+                    was_idle = is_idle;
+                    break next;
+                }
+                self.store_status(&round, Some(next.time), String::new()).await?;
+            };
             problem = self.archive_shards(&archive, &mut next).await;
             next.add(with_timeout(self.write_log(&next, self.shared_groups())).await?);
             next.rows_format = system.format().0;
@@ -72,28 +82,74 @@ impl Archiver {
                 expired = round.first_retained();
                 self.open(&round.archive).await?.expire(expired).await?;
             }
-            sleep(Duration::from_secs(self.target.config.interval_seconds.into())).await;
+            sleep(self.interval()).await;
         }
     }
 
-    fn schedule(&self) -> ArchiveSchedule {
+    /// Stores a committed manifest in the archive. Returns `None` if another archive must be begun.
+    async fn store_manifest(&self, round: &ArchiveRound) -> Result<Option<ClusterArchive>> {
+        let archive = self.find(&round.archive).await?;
+        let outcome = match &archive {
+            Some(archive) if round.number > 0 => archive.append(round).await?,
+            Some(_) => AppendOutcome::Stored,
+            None => AppendOutcome::Gone,
+        };
+        let status = self.customers.system.topology().archive.clone();
+        let has_moved = status.is_some_and(|status| status.address != self.address_of(&round.archive));
+        let is_requested = self.base_requested() > Some(round.time);
+        let reason = match outcome {
+            AppendOutcome::Stored => return Ok(archive),
+            AppendOutcome::Taken => "another cluster writes to this one",
+            AppendOutcome::Gone if round.number == 0 || has_moved || is_requested => "this one is not in the location",
+            AppendOutcome::Gone => return Err(self.gone_error(&round.archive)),
+        };
+        tracing::warn!(archive = round.archive, "beginning a new archive: {reason}");
+        Ok(None)
+    }
+
+    /// The round after `round`, before any node has reported.
+    fn next_round(&self, round: &ArchiveRound) -> ArchiveRound {
         let config = &self.target.config;
-        ArchiveSchedule {
+        let schedule = ArchiveSchedule {
             base_every: SignedDuration::from_hours(config.base_hours.into()),
-            base_requested: self.customers.system.topology().job_run(BASE_REQUEST.0, BASE_REQUEST.1).map(|run| run.at),
+            base_requested: self.base_requested(),
             retention: SignedDuration::from_hours(24 * i64::from(config.keep_days)),
             recipients: self.target.recipients.names.clone(),
+        };
+        let mut next = round.next(self.customers.system.now(), &schedule);
+        let topology = self.customers.system.topology();
+        let group_of = |shard| RaftGroup::Shard(shard).number();
+        let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
+        next.set_shards(topology.slots.ranges().map(|(shard, _)| group_of(shard)).collect(), &children);
+        next
+    }
+
+    fn base_requested(&self) -> Option<Timestamp> {
+        self.customers.system.topology().job_run(BASE_REQUEST.0, BASE_REQUEST.1).map(|run| run.at)
+    }
+
+    /// Whether `next` would add nothing, because the leader of every group confirms that it is as it was in `last`.
+    async fn is_idle(&self, archive: &ClusterArchive, last: &ArchiveRound, next: &ArchiveRound) -> Result<bool> {
+        let topology = self.customers.system.topology();
+        // A scrub waits until the log is archived, and a split until its children are.
+        let may_skip = topology.format() >= Some(DataFormat::ARCHIVE_PREDECESSORS)
+            && topology.scrubs.running().is_none()
+            && topology.running_splits().next().is_none()
+            && last.is_as_good_as(next);
+        if !may_skip {
+            return Ok(false);
         }
+        let probes = topology.current_nodes().map(|node| with_timeout(self.report_of(node, archive, next, true)));
+        let mut reports: Vec<_> = join_all(probes).await.into_iter().flatten().collect();
+        reports.push(with_timeout(self.probe(next, self.shared_groups())).await?);
+        Ok(next.all_groups().all(|group| reports.iter().any(|report| report.groups.contains_key(&group))))
     }
 
     /// Adds the reports of all nodes. One that fails delays only its own shards, and the result says why.
     async fn archive_shards(&self, archive: &ClusterArchive, round: &mut ArchiveRound) -> String {
         let topology = self.customers.system.topology();
-        let group_of = |shard| RaftGroup::Shard(shard).number();
-        let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
-        round.set_shards(topology.slots.ranges().map(|(shard, _)| group_of(shard)).collect(), &children);
-        let reports =
-            join_all(topology.current_nodes().map(|node| with_timeout(self.report_of(node, archive, round)))).await;
+        let reports = topology.current_nodes().map(|node| with_timeout(self.report_of(node, archive, round, false)));
+        let reports = join_all(reports).await;
         let mut problem = String::new();
         for (node, report) in topology.current_nodes().zip(reports) {
             match report {
@@ -109,21 +165,23 @@ impl Archiver {
         node: &NodeRecord,
         archive: &ClusterArchive,
         round: &ArchiveRound,
+        is_probe: bool,
     ) -> Result<RoundReport> {
         let system = &self.customers.system;
         if node.node == system.node() {
-            return self.write_log(round, self.led_shards()).await;
+            return self.report_on_shards(round, is_probe).await;
         }
         let goes_away = async {
             while !system.silent_nodes(&system.topology()).contains(&node.node) {
                 sleep(POLL_EVERY).await;
             }
         };
+        let request = peer::ArchiveRound { manifest: round.to_text(), is_probe };
         let report: RoundReport = tokio::select! {
-                    report = baton_rpc::peer::archive::request(&self.peers, &node.peer_address, round.to_text()) => {
-                        serde_json::from_str(&report?)?
-                    }
-                    () = goes_away => return Err("it is unreachable".into()),
+            report = baton_rpc::peer::archive::request(&self.peers, &node.peer_address, request) => {
+                serde_json::from_str(&report?)?
+            }
+            () = goes_away => return Err("it is unreachable".into()),
         };
         for file in report.bases.iter().flat_map(|base| &base.files).chain(&report.log.files) {
             archive
@@ -135,9 +193,21 @@ impl Archiver {
         Ok(report)
     }
 
+    /// Begins an archive. Only this creates directories.
     async fn begin(&self, previous: Option<&ArchiveRound>) -> Result<ArchiveRound> {
-        let round = ArchiveRound::begin(self.customers.cluster.to_string(), self.customers.system.now());
-        self.store_status(&round, String::new()).await?;
+        let mut round = ArchiveRound::begin(self.customers.cluster.to_string(), self.customers.system.now());
+        self.store_status(&round, None, String::new()).await?;
+        with_timeout(async {
+            let location = StoreDirectory::open_or_create(&self.target.address, &self.target.server).await?;
+            if let Some(previous) = previous {
+                round.lineage.clone_from(&previous.lineage);
+                round.predecessors.clone_from(&previous.predecessors);
+            } else {
+                self.add_predecessors(&mut round).await?;
+            }
+            Ok(location.subdirectory(&round.archive).prepare()?)
+        })
+        .await?;
         self.commit(previous, &round).await?;
         Ok(round)
     }
@@ -150,17 +220,22 @@ impl Archiver {
         Ok(writer.write(vec![round_write(&round.to_text())], writer.version()).await?)
     }
 
-    async fn store_status(&self, round: &ArchiveRound, problem: String) -> Result<()> {
+    async fn store_status(
+        &self,
+        round: &ArchiveRound,
+        restorable_at: Option<Timestamp>,
+        problem: String,
+    ) -> Result<()> {
         let system = &self.customers.system;
         // The age must keep growing if one archive after another is begun.
         let since =
             system.topology().archive.as_ref().map_or(system.now(), |known| known.restorable_at.unwrap_or(known.since));
-        let address = format!("{}/{}", self.target.address, round.archive);
+        let address = self.address_of(&round.archive);
         let has_base = |child: &ShardId| {
             round.groups.get(&RaftGroup::Shard(*child).number()).is_some_and(|state| state.base_after.is_some())
         };
         let children = system.topology().running_splits().flat_map(SplitRecord::child_ids).filter(has_base).collect();
-        let status = ArchiveStatus { address, since, restorable_at: round.restorable_time, problem, children };
+        let status = ArchiveStatus { address, since, restorable_at, problem, children };
         let mut writer = system.writer().await?;
         Ok(writer.write(vec![status_write(&status)], writer.version()).await?)
     }

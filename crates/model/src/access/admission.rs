@@ -117,6 +117,17 @@ pub enum AccessError {
          node's admin socket"
     )]
     StaleKeyring,
+    /// The call needs customers or a key that a restore may bring.
+    #[error(
+        "the cluster has no documents yet, and is waiting for its restore: try again later. If this is a new cluster, \
+         publish documents first"
+    )]
+    AwaitingRestore,
+    /// The named consumer of the change feed accepts acknowledgements only from this key.
+    #[error(
+        "consumer `{0}` is tied to API key `{1}`: use that key, or read without acknowledging (`baton feed read --peek`)"
+    )]
+    ConsumerKey(String, String),
     /// The key exceeded its rate limit.
     #[error(
         "API key `{key}` exceeded its request rate limit of {rate} per second per node: send fewer, larger requests"
@@ -240,9 +251,10 @@ impl AccessError {
             Self::UnknownKey => "unknown_key",
             Self::ManyFailures => "many_failures",
             Self::Expired(..) => "expired_key",
-            Self::Role { .. } | Self::Groups(_) | Self::BrowserKey(_) => "role",
+            Self::Role { .. } | Self::Groups(_) | Self::BrowserKey(_) | Self::ConsumerKey(..) => "role",
             Self::Origin(_) | Self::SecretInPage(_) => "origin",
             Self::StaleKeyring => "out_of_touch",
+            Self::AwaitingRestore => "awaiting_restore",
             Self::Rate { .. } => "rate",
             Self::Connections => "connections",
             Self::Streams => "streams",

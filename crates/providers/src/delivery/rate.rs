@@ -46,6 +46,13 @@ impl ProviderRate {
         Self::new(per_second - f64::from(together), together + 1)
     }
 
+    /// Returns the most attempts that `nodes` nodes can make within `window` if they share this rate. Each has a burst
+    /// of at least one.
+    pub fn attempts_max(self, window: Duration, nodes: u64) -> u64 {
+        let refilled = u64::try_from(window.as_nanos().div_ceil(self.interval.as_nanos())).unwrap_or(u64::MAX);
+        refilled.saturating_add(u64::from(self.burst) + nodes)
+    }
+
     /// Returns the fraction `parts / total` of this rate. Zero parts count as one.
     #[must_use]
     pub fn share(self, parts: u32, total: u32) -> Self {

@@ -5,9 +5,9 @@ use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 
 use super::PeerChannels;
 
-/// Has the node at `address` run its part of the archiving round that `manifest` describes, and returns its report.
-pub async fn request(peers: &PeerChannels, address: &str, manifest: String) -> Result<String, String> {
+/// Has the node at `address` run its part of an archiving round, and returns its report.
+pub async fn request(peers: &PeerChannels, address: &str, round: pb::ArchiveRound) -> Result<String, String> {
     let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
-    let response = client.archive(peers.request(pb::ArchiveRound { manifest })).await;
+    let response = client.archive(peers.request(round)).await;
     Ok(response.map_err(|status| status.message().to_owned())?.into_inner().report)
 }

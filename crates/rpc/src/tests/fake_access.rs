@@ -41,6 +41,10 @@ impl Gatekeeper for AllowAll {
         false
     }
 
+    fn awaits_restore(&self) -> bool {
+        false
+    }
+
     fn allows_origin(&self, _: &str) -> bool {
         false
     }

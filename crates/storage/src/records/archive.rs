@@ -3,18 +3,22 @@
 //! The archive is a continuous backup: a full copy (*base*) of each shard, followed by numbered *rounds* of changes.
 //!
 //! Keys: kinds 0x69, 0x6a and 0x6b alone, in the system group (the Raft group for cluster-wide state). Values: layout
-//! version 1.
+//! version 1. Version 2 of the source adds the restored moment and the continued journeys.
 
 use baton_model::ids::{DefinitionsVersion, ShardId};
+use baton_model::text_id::JourneyId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::ReadRowError;
-use super::cluster::{read_singleton, write};
+use super::cluster::{VERSION, read_singleton, write};
 use super::key::{self, RowKind};
 use super::kinds::BackupInclusion;
-use super::layout::layout_struct;
+use super::layout::{decode_row, encode_row, layout_struct};
+
+/// The layout version of a source with the fields of data format 10.
+const WITH_CONTINUED_JOURNEYS: u8 = 2;
 
 /// How far the cluster is archived. The times are by the wall clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,17 +38,26 @@ pub struct ArchiveStatus {
 /// The source and options of a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RestoreSource {
-    /// The address of the archive, and its last round; `None` if the source is a one-off backup.
+    /// Whether a restore has begun, which is so for every stored source.
+    pub has_begun: bool,
+    /// The address of the archive and its last round, or of the backup and 0. The restore then waits for its release.
+    /// With `None`, only the kill switch for everything begins a catch-up.
     pub archive: Option<(String, u64)>,
     /// The version of the published documents (journeys, segments and policies) that the old cluster was still rolling
     /// out to its customers, or 0. Restored customers on an older version move to it while they catch up.
     pub unadopted_version: DefinitionsVersion,
     /// Whether the restore is a rehearsal, in which the cluster must have no external effects.
     pub is_rehearsal: bool,
+    /// Everything that was acknowledged before this is restored.
+    pub restored_time: Option<Timestamp>,
+    /// The journeys whose messages the release has kept, although the old cluster may have sent some.
+    pub continued_journeys: Vec<JourneyId>,
 }
 
 layout_struct!(ArchiveStatus { address, since, restorable_at, problem, children });
-layout_struct!(RestoreSource { archive, unadopted_version, is_rehearsal });
+layout_struct!(RestoreSource { archive, unadopted_version, is_rehearsal } without {
+    has_begun, restored_time, continued_journeys
+});
 
 /// Returns whether archives include rows of `kind`.
 pub fn is_archived(kind: RowKind) -> bool {
@@ -54,12 +67,6 @@ pub fn is_archived(kind: RowKind) -> bool {
 /// Returns the key ranges that archives include, in key order.
 pub fn archived_rows() -> impl Iterator<Item = KeyRange> {
     RowKind::ALL.iter().filter(|kind| is_archived(**kind)).map(|kind| KeyRange::prefix(key::prefix(*kind)))
-}
-
-/// Returns the key range of a shard's counts of event, property and trait names. A restore accepts these rows in
-/// addition to those of a one-off backup.
-pub fn event_name_rows() -> KeyRange {
-    KeyRange::prefix(key::prefix(RowKind::EventNames))
 }
 
 /// Reads the status, or `None` if the cluster has never had an archive.
@@ -84,10 +91,25 @@ pub fn round_write(manifest: &str) -> RowWrite {
 
 /// Reads the source of the last restore that was started.
 pub fn restore_source(records: &dyn Records) -> Result<RestoreSource, ReadRowError> {
-    Ok(read_singleton(records, RowKind::RestoreSource, "restore source")?.unwrap_or_default())
+    let key = key::prefix(RowKind::RestoreSource);
+    let Some(value) = records.get(&key)? else { return Ok(RestoreSource::default()) };
+    let source =
+        if value.first() == Some(&WITH_CONTINUED_JOURNEYS) {
+            decode_row(WITH_CONTINUED_JOURNEYS, &value).map(|(source, (restored_time, continued_journeys))| {
+                RestoreSource { restored_time, continued_journeys, ..source }
+            })
+        } else {
+            decode_row(VERSION, &value)
+        };
+    Ok(RestoreSource { has_begun: true, ..source.map_err(|cause| ReadRowError::row("restore source", &key, cause))? })
 }
 
-/// Returns the write that stores the source of a restore.
+/// Returns the write that stores the source of a restore, in the oldest layout that has its fields.
 pub fn restore_source_write(source: &RestoreSource) -> RowWrite {
-    write(key::prefix(RowKind::RestoreSource).into(), source)
+    let key = key::prefix(RowKind::RestoreSource).into();
+    if source.restored_time.is_none() && source.continued_journeys.is_empty() {
+        return write(key, source);
+    }
+    let fields = (source.clone(), (source.restored_time, source.continued_journeys.clone()));
+    RowWrite { key, value: Some(encode_row(WITH_CONTINUED_JOURNEYS, &fields)) }
 }

@@ -19,6 +19,11 @@ pub fn shard_rows() -> KeyRange {
     }
 }
 
+/// Returns the key range of a shard's counts of event, property and trait names.
+pub fn event_name_rows() -> KeyRange {
+    KeyRange::prefix(key::prefix(RowKind::EventNames))
+}
+
 /// Returns the key range of a shard's offsets in broker partitions. A backup reads these before it reads any customer.
 pub fn offset_rows() -> KeyRange {
     KeyRange::prefix(key::prefix(RowKind::Progress))

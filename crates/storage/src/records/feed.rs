@@ -82,10 +82,20 @@ pub fn state_in(rows: &[RowWrite]) -> Option<FeedState> {
     .ok()
 }
 
+/// Returns the write that turns on the feed of a group that is being restored, so that it has all later changes.
+pub fn restored_write() -> RowWrite {
+    FeedState { is_on: true, ..FeedState::default() }.write()
+}
+
+/// Returns the position from which the feed has every change.
+pub fn start(records: &dyn Records) -> Result<FeedPosition, ReadRowError> {
+    let FeedState { started, trimmed, .. } = state(records)?;
+    Ok(started.max(trimmed))
+}
+
 /// Returns the position after the last entry.
 pub fn end(records: &dyn Records) -> Result<FeedPosition, ReadRowError> {
-    let FeedState { started, trimmed, .. } = state(records)?;
-    let first = started.max(trimmed);
+    let first = start(records)?;
     let Some(last) = records.range(rows_from(first)).next_back() else { return Ok(first) };
     Ok(position_of(&last?.key)?.next_batch())
 }

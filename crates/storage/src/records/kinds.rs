@@ -225,7 +225,7 @@ pub enum BackupInclusion {
     List,
     /// A part that the operator can leave out of a restore.
     Keys,
-    /// No backup contains the rows, but the continuous archive does.
+    /// Only an archive contains the rows. A backup has the same facts in its manifest or its file of erasures.
     ArchiveOnly,
     /// No backup contains the rows, because they are specific to this cluster or are recomputed.
     Omitted,
@@ -417,7 +417,7 @@ impl RowKind {
                 ExportHandling::Unattributed,
                 ErasureHandling::Forwarded,
             ),
-            Self::SegmentSize | Self::Tally => impersonal(BackupInclusion::Shard),
+            Self::SegmentSize | Self::Tally | Self::EventNames => impersonal(BackupInclusion::Shard),
             Self::LinkKey => impersonal(BackupInclusion::SystemFirst),
             Self::Document
             | Self::Item
@@ -457,7 +457,7 @@ impl RowKind {
             | Self::Incarnation
             | Self::EndedFanOut
             | Self::RestoreSource => impersonal(BackupInclusion::Omitted),
-            Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention | Self::EventNames => {
+            Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention => {
                 impersonal(BackupInclusion::ArchiveOnly)
             }
         }
@@ -569,12 +569,12 @@ mod tests {
     use bytes::Bytes;
 
     use super::{BackupInclusion, RowKind};
-    use crate::records::{key, keyring_rows, offset_rows, shard_rows, suppression_list};
+    use crate::records::{event_name_rows, key, keyring_rows, offset_rows, shard_rows, suppression_list};
 
     #[test]
     fn backup_ranges_match_the_declared_kinds() {
         let parts = [
-            (BackupInclusion::Shard, vec![shard_rows(), offset_rows()]),
+            (BackupInclusion::Shard, vec![shard_rows(), offset_rows(), event_name_rows()]),
             (BackupInclusion::List, suppression_list::backed_up_group_rows()),
             (BackupInclusion::Keys, vec![keyring_rows()]),
         ];

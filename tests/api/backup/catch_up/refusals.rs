@@ -51,7 +51,7 @@ async fn the_console_does_not_finish_it() {
     let (_old, new) = restored(&[]).await;
     let url = |page: &str| format!("http://{}/console/{page}", new.http());
     let page = curl(&[&url("cluster")], &[]).await.body;
-    assert!(page.contains("--drop-before") && !page.contains("/console/release"), "{page}");
+    assert!(page.contains("release --failed-at") && !page.contains("/console/release"), "{page}");
 
     // A page that was opened before the restore still has the button.
     let token = page.split_once("name=\"token\" value=\"").unwrap().1.split('"').next().unwrap();

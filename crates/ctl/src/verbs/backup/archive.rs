@@ -1,10 +1,9 @@
-//! Finds, describes and verifies archives (continuous backups) for the commands.
+//! Describes and verifies archives (continuous backups) for the commands.
 
+use baton_backup::ArchiveHead;
 use baton_backup::archive::{ArchiveInspection, ClusterArchive};
-use baton_backup::{StoreDirectory, series};
-use futures::{StreamExt, stream};
 use indicatif::HumanBytes;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::bar;
 use crate::backup::IdentityArgs;
@@ -13,43 +12,13 @@ use crate::{CliError, CliExit, CommandOutput};
 /// The most damaged files that the text output names.
 const DAMAGE_SHOWN_MAX: usize = 20;
 
-/// Finds the archive at or directly in `location`. Never guesses between several, nor between an archive and a backup.
-pub(crate) async fn choose(location: &StoreDirectory) -> Result<Option<ClusterArchive>, CliError> {
-    let mut archives = ClusterArchive::all_in(location).await?;
-    let mut details = Vec::new();
-    for archive in &archives {
-        details.push(describe(archive).await?.1);
-    }
-    if !archives.is_empty()
-        && let Ok(backup) = series::newest(location.clone()).await
-    {
-        details.push(format!("{} is the newest backup", backup.location.address()));
-    }
-    if details.len() <= 1 {
-        return Ok(archives.pop());
-    }
-    let message = format!("{} has more than one archive or backup", location.address());
-    Err(CliError {
-        details,
-        ..CliError::new(CliExit::Refused, message, "run the command again with the path of one of them")
-    })
-}
-
-/// Describes the newest intact manifest, as JSON and as text.
-pub(super) async fn describe(archive: &ClusterArchive) -> Result<(Value, String), CliError> {
-    let address = archive.location.address().to_string();
-    let numbers = stream::iter((1..=archive.newest_number().await?).rev().take(DAMAGE_SHOWN_MAX));
-    let round = numbers
-        .filter_map(async |number| archive.round(number).await.ok())
-        .boxed_local()
-        .next()
-        .await
-        .unwrap_or_default();
-    let text = match round.restorable_time {
+/// Describes an archive in a sentence.
+pub(crate) fn describe(ArchiveHead { archive, round }: &ArchiveHead) -> String {
+    let address = archive.location.address();
+    match round.restorable_time {
         Some(time) => format!("{address} is an archive of cluster {}, up to {time:.3}", round.cluster),
         None => format!("{address} is an incomplete archive"),
-    };
-    Ok((json!({"place": address, "cluster": round.cluster, "restorable_time": round.restorable_time}), text))
+    }
 }
 
 pub(crate) async fn inspect(archive: &ClusterArchive, last_round: Option<u64>) -> Result<ArchiveInspection, CliError> {

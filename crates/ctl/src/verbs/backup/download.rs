@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use serde_json::json;
 use tokio::time::sleep;
 use tonic::Streaming;
 
@@ -22,7 +23,9 @@ use super::{bar, settings};
 use crate::verbs::cluster::{fetch_cluster, quorum};
 use crate::verbs::erasure;
 use crate::{CliError, CliExit, ClusterConnection};
-use baton_backup::{AgeRecipients, BackupManifest, BackupPart, CompleteBackup, PartWriter, StoreDirectory, series};
+use baton_backup::{
+    AgeRecipients, BackupManifest, BackupPart, CompleteBackup, PartWriter, StoreDirectory, StoredSettings, series,
+};
 
 /// The most attempts to read a part. It is read from the start again if its node becomes unavailable.
 const TRIES_MAX: usize = 10;
@@ -89,6 +92,7 @@ impl DownloadArgs {
         connection: &ClusterConnection,
         to: &StoreDirectory,
         older: Option<&CompleteBackup>,
+        now: Timestamp,
     ) -> Result<BackupOutcome, CliError> {
         let recipients = AgeRecipients::parse(&self.recipient)?;
         let older = older.filter(|older| older.manifest.recipients == recipients.names);
@@ -114,10 +118,7 @@ impl DownloadArgs {
         let mut read: Vec<DownloadedPart> = read.into_values().filter_map(|(_, read)| read).collect();
         // Read the documents last, so that they include every version that the shards refer to.
         read.push(source.read_part(self.request(None)).await?);
-        let mut keys = None;
-        if format >= DataFormat::PORTABLE_BACKUPS.0 && !self.without_keys {
-            keys = Some(source.read_part(admin::ReadPartRequest { keys: true, ..self.request(None) }).await?.part);
-        }
+        let keys = if format >= DataFormat::PORTABLE_BACKUPS.0 { source.read_keys().await? } else { None };
         // Read the erasures after the shards, to include the customers who were erased meanwhile.
         let has_erasures = format >= DataFormat::ERASURES.0 && self.survivors_of.is_none();
         let erasures = if has_erasures { source.read_erasures().await? } else { None };
@@ -128,35 +129,34 @@ impl DownloadArgs {
         // The data format may have been upgraded meanwhile.
         let after = fetch_cluster(connection).await?;
         self.check_catch_up(before.catch_up.is_some() && after.catch_up.is_none())?;
-        let manifest = BackupManifest::new(id, &after, &settings, parts).with_shards(shards).with_extras(
-            keys,
-            erasures,
-            recipients.names,
-        );
+        let mut manifest = BackupManifest::new(id, &after, &settings, parts).with_shards(shards);
+        // A survivor may lack acknowledged writes of any age.
+        manifest.time = self.survivors_of.is_none().then_some(now);
+        manifest.all_settings = Some(source.write_settings(&settings).await?);
+        let manifest = manifest.with_extras(keys, erasures, recipients.names);
         to.write_manifest(&manifest).await?;
         Ok(BackupOutcome { manifest, unchanged })
     }
 
-    /// Adds a supplement to a backup, with the same encryption, and deletes the previous one.
+    /// These options, with the encryption and the choice of keys of an earlier backup.
+    pub(crate) fn like(self, earlier: &BackupManifest) -> Self {
+        let without_keys = self.without_keys || earlier.keys.is_none();
+        Self { recipient: earlier.recipients.clone(), without_keys, ..self }
+    }
+
+    /// Adds a supplement to a backup that has the cluster's current shards, and deletes the previous one.
     pub(crate) async fn supplement(
         &self,
         connection: &ClusterConnection,
+        cluster: &admin::Cluster,
         backup: &CompleteBackup,
         now: Timestamp,
     ) -> Result<CompleteBackup, CliError> {
-        let cluster = fetch_cluster(connection).await?;
         if cluster.format < DataFormat::ARCHIVES.0 || cluster.shards.iter().any(|shard| shard.catching_up) {
             let message = "a supplement needs data format 9, and cannot be taken during a catch-up";
             return Err(CliError::new(CliExit::Refused, message, "take a backup without --supplement"));
         }
-        if !cluster.shards.iter().map(|shard| shard.id).eq(backup.manifest.shards()) {
-            return Err(CliError::new(
-                CliExit::Refused,
-                "shards were split since the newest backup",
-                "take a backup without --supplement",
-            ));
-        }
-        let recipients = AgeRecipients::parse(&backup.manifest.recipients)?;
+        let recipients = AgeRecipients::parse(&self.recipient)?;
         let location = series::next_directory(&backup.supplements(), now).await?;
         let source = Downloader {
             args: self,
@@ -175,9 +175,12 @@ impl DownloadArgs {
         });
         let parts = read.buffered(self.at_once.get()).try_collect().await?;
         let erasures = source.read_erasures().await?;
-        let manifest = BackupManifest::new(backup.manifest.id.clone(), &cluster, &settings(connection).await?, parts)
-            .with_shards(backup.manifest.shards())
-            .with_extras(None, erasures, recipients.names);
+        let keys = source.read_keys().await?;
+        let settings = settings(connection).await?;
+        let mut manifest = BackupManifest::new(backup.manifest.id.clone(), cluster, &settings, parts)
+            .with_shards(backup.manifest.shards());
+        manifest.all_settings = Some(source.write_settings(&settings).await?);
+        let manifest = manifest.with_extras(keys, erasures, recipients.names);
         location.write_manifest(&manifest).await?;
         for older in series::list_entries(&backup.supplements())
             .await?
@@ -275,6 +278,19 @@ impl Downloader<'_> {
                 .await
         })
         .await
+    }
+
+    async fn read_keys(&self) -> Result<Option<BackupPart>, CliError> {
+        if self.args.without_keys {
+            return Ok(None);
+        }
+        Ok(Some(self.read_part(admin::ReadPartRequest { keys: true, ..self.args.request(None) }).await?.part))
+    }
+
+    async fn write_settings(&self, settings: &admin::Settings) -> Result<BackupPart, CliError> {
+        let mut file = PartWriter::new(self.to, "settings".to_owned(), self.recipients);
+        file.push(json!(StoredSettings::new(settings)).to_string().into()).await?;
+        Ok(BackupPart { confirmed: true, ..BackupPart::default() }.with_files(file.finish().await?))
     }
 
     /// Writes the file of erasures, with one line in each piece, unless there are none.

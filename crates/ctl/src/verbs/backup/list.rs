@@ -1,14 +1,11 @@
 //! `baton backup list`
 
-use baton_backup::archive::ClusterArchive;
-use futures::future::try_join_all;
 use indicatif::HumanBytes;
 use serde_json::json;
 
 use crate::backup::S3Args;
 use crate::{CliError, CommandOutput, ProcessEnv, table};
-use baton_backup::series::SeriesEntry;
-use baton_backup::{BackupManifest, StoreAddress, StoreDirectory, series};
+use baton_backup::{ArchiveHead, BackupManifest, Inventory, StoreAddress, StoreDirectory};
 
 /// The `state` of an incomplete backup in the JSON output.
 const INCOMPLETE: &str = "did not come to its end";
@@ -26,11 +23,8 @@ pub(crate) struct BackupListArgs {
 impl BackupListArgs {
     pub(super) async fn run(&self, process_env: &ProcessEnv) -> Result<CommandOutput, CliError> {
         let location = StoreDirectory::open(&self.place, &self.server.to_config(process_env)).await?;
-        let mut members = series::list_entries(&location).await?;
-        let itself = SeriesEntry { name: ".".to_owned(), manifest: location.manifest().await };
-        if !matches!(itself.manifest, Ok(None)) {
-            members.insert(0, itself);
-        }
+        let inventory = Inventory::read(location).await?;
+        let Inventory { location, backups: members, archives } = &inventory;
         let backups = members.iter().map(|member| match &member.manifest {
             Ok(Some(manifest)) => (&member.name, Some(manifest), state(manifest)),
             Ok(None) => (&member.name, None, INCOMPLETE.to_owned()),
@@ -54,9 +48,18 @@ impl BackupListArgs {
                 .unwrap_or_default();
             [name.clone(), cluster, bytes, label(state)]
         });
-        let archives = ClusterArchive::all_in(&location).await?;
-        let (archives, mut lines): (Vec<_>, Vec<_>) =
-            try_join_all(archives.iter().map(super::archive::describe)).await?.into_iter().unzip();
+        let current = inventory.current_archives();
+        let describe = |head: &ArchiveHead| {
+            let address = head.archive.location.address();
+            let is_current = current.iter().any(|known| known.archive.location.address() == address);
+            let value = json!({
+                "place": address.to_string(), "cluster": head.round.cluster,
+                "restorable_time": head.round.restorable_time, "current": is_current,
+            });
+            let is_replaced = !is_current && head.round.restorable_time.is_some();
+            (value, super::archive::describe(head) + if is_replaced { ", which a newer one replaces" } else { "" })
+        };
+        let (archives, mut lines): (Vec<_>, Vec<_>) = archives.iter().map(describe).unzip();
         if !members.is_empty() {
             lines.push(table(["NAME", "CLUSTER", "SIZE", "STATE"], rows));
         } else if lines.is_empty() {

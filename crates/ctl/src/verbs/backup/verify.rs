@@ -1,6 +1,5 @@
 //! `baton backup verify`
 
-use baton_backup::archive::ClusterArchive;
 use baton_model::plural::counted;
 use futures::{StreamExt, stream};
 use indicatif::HumanBytes;
@@ -9,7 +8,7 @@ use serde_json::json;
 use super::{bar, check_complete};
 use crate::backup::{IdentityArgs, S3Args};
 use crate::{CliError, CliExit, CommandOutput, ProcessEnv};
-use baton_backup::{BackupErrorKind, CompleteBackup, StoreAddress, StoreDirectory, series};
+use baton_backup::{CompleteBackup, Inventory, StoreAddress, StoreDirectory};
 
 /// How many files are read at a time.
 const FILES_AT_ONCE: usize = 4;
@@ -17,7 +16,7 @@ const FILES_AT_ONCE: usize = 4;
 /// Verify the checksums of a backup.
 #[derive(Debug, clap::Args)]
 pub(crate) struct BackupVerifyArgs {
-    /// A backup or archive, or a directory or `s3://bucket/path` with several, of which the newest is verified
+    /// A backup or archive, or a directory or `s3://bucket/path` whose newest backup and current archive are verified
     #[arg(value_name = "LOCATION")]
     place: StoreAddress,
     #[command(flatten)]
@@ -29,20 +28,27 @@ pub(crate) struct BackupVerifyArgs {
 impl BackupVerifyArgs {
     pub(super) async fn run(&self, process_env: &ProcessEnv) -> Result<CommandOutput, CliError> {
         let location = StoreDirectory::open(&self.place, &self.server.to_config(process_env)).await?;
-        let backup = series::newest(location.clone()).await;
-        if backup.as_ref().is_err_and(|error| error.kind == BackupErrorKind::NotFound)
-            && let Some(archive) = ClusterArchive::all_in(&location).await?.first()
-        {
-            return super::archive::verify(archive, &self.identity).await;
+        let inventory = Inventory::read(location).await?;
+        let mut outputs = Vec::new();
+        if let Some(backup) = inventory.current_backups(|_| true)?.first() {
+            outputs.push(self.verify_backup(backup).await?);
         }
-        let backup = backup?;
+        if let Some(head) = inventory.current_archives().first() {
+            outputs.push(super::archive::verify(&head.archive, &self.identity).await?);
+        }
+        let text = outputs.iter().map(|output| output.text.as_str()).collect::<Vec<_>>().join("\n");
+        let worst = outputs.into_iter().min_by_key(|output| output.exit == CliExit::Success);
+        Ok(CommandOutput { text, ..worst.ok_or_else(|| inventory.empty_error())? })
+    }
+
+    async fn verify_backup(&self, backup: &CompleteBackup) -> Result<CommandOutput, CliError> {
         let supplement = backup.supplement().await?;
-        let CompleteBackup { location, manifest } = &backup;
+        let CompleteBackup { location, manifest } = backup;
         let address = location.address();
         let bytes = HumanBytes(manifest.bytes());
         check_complete(manifest)?;
         let bar = bar(manifest.bytes(), "verifying {bar:30} {bytes}/{total_bytes} {eta}");
-        let files = [&backup]
+        let files = [backup]
             .into_iter()
             .chain(&supplement)
             .flat_map(|one| one.manifest.files().map(move |file| (&one.location, file)));

@@ -26,7 +26,7 @@ impl ClusterBackupArgs {
     ) -> Result<CommandOutput, CliError> {
         self.reading.cluster(connection).await?;
         let to = StoreDirectory::open_or_create(&self.folder, &self.server.to_config(process_env)).await?;
-        let taken = self.reading.run(connection, &to, None).await?;
+        let taken = self.reading.run(connection, &to, None, process_env.now).await?;
         Ok(backup_output(&to, &taken, &[]))
     }
 }

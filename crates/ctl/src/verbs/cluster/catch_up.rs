@@ -25,7 +25,7 @@ impl CatchUpArgs {
             (Some(_), None) => format!("kill-switch --everything --off{option}"),
             (Some(_), Some(_)) => "release --failed-at TIME".to_owned(),
         };
-        let output = preview(connection, self.drop_before).await?;
+        let output = build_output(&preview(connection, self.drop_before, Vec::new()).await?);
         Ok(CommandOutput { text: format!("{}\nTo finish: baton cluster {command}", output.text), ..output })
     }
 }
@@ -33,11 +33,15 @@ impl CatchUpArgs {
 pub(super) async fn preview(
     connection: &ClusterConnection,
     drop_before: Option<Timestamp>,
-) -> Result<CommandOutput, CliError> {
-    let request = admin::PreviewCatchUpRequest { drop_before: drop_before.map(instant::to_pb) };
+    continued_journeys: Vec<String>,
+) -> Result<admin::CatchUpPreview, CliError> {
+    let request = admin::PreviewCatchUpRequest { drop_before: drop_before.map(instant::to_pb), continued_journeys };
     let call = async |node: baton_client::Node, request| node.cluster().preview_catch_up(request).await;
-    let preview = connection.client().ask_for_long(request, call).await?;
-    let admin::CatchUpPreview { events, undated_events, skipped_customers, messages } = &preview;
+    Ok(connection.client().ask_for_long(request, call).await?)
+}
+
+pub(super) fn build_output(preview: &admin::CatchUpPreview) -> CommandOutput {
+    let admin::CatchUpPreview { events, undated_events, skipped_customers, messages } = preview;
     let rows = messages.iter().map(|of| {
         let [send, drop, defer] = [of.send, of.drop, of.defer].map(|count| count.to_string());
         let due = format_time(of.first_due_time);
@@ -62,5 +66,5 @@ pub(super) async fn preview(
             format!("{skipped} {} parked or failing, and not counted.", are(skipped_customers))
         }),
     ];
-    Ok(CommandOutput::new(json::from_pb(&preview), lines.into_iter().flatten().collect::<Vec<_>>().join("\n")))
+    CommandOutput::new(json::from_pb(preview), lines.into_iter().flatten().collect::<Vec<_>>().join("\n"))
 }

@@ -66,7 +66,7 @@ impl KillSwitchArgs {
         let call = async |node: baton_client::Node, request| node.cluster().set_kill_switch(request).await;
         let before = if everything && off { fetch_cluster(connection).await.ok() } else { None };
         let finding = before.as_ref().and_then(catch_up::finding);
-        // A kill switch alone does not end the catch-up from an archive.
+        // A kill switch alone does not end a catch-up that waits for its release.
         let is_release = everything
             && off
             && (drop_before.is_some() || before.is_none_or(|cluster| cluster.restore_source.is_none()));

@@ -1,10 +1,14 @@
 //! `baton cluster release`
 
+use std::collections::BTreeMap;
+
 use baton_backup::StoreDirectory;
 use baton_backup::archive::ClusterArchive;
+use baton_model::plural::counted;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::{instant, json};
 use jiff::Timestamp;
+use serde_json::json;
 
 use super::{catch_up, fetch_cluster, kill_switch};
 use crate::backup::S3Args;
@@ -19,6 +23,11 @@ pub struct ClusterReleaseArgs {
     /// Time of the failure (RFC 3339); messages that were due earlier are not sent, and become `unknown`
     #[arg(long, visible_alias = "drop-before", value_name = "TIME", required_unless_present = "shard")]
     failed_at: Option<Timestamp>,
+    /// Send this journey's messages although they were due earlier, and accept the duplicates that the preview states
+    ///
+    /// Use it for a broadcast that was being sent. Repeat the option for several journeys.
+    #[arg(long = "continue", value_name = "JOURNEY", conflicts_with = "shard")]
+    continued: Vec<String>,
     /// Release the restored cluster, instead of only showing what that would send
     #[arg(long)]
     yes: bool,
@@ -82,7 +91,7 @@ impl ClusterReleaseArgs {
             let advice = "make sure that the old nodes are stopped; then restore again on empty disks, or add --force";
             return Err(CliError::new(CliExit::Refused, message, advice));
         }
-        let CommandOutput { mut value, text, .. } = catch_up::preview(connection, self.failed_at).await?;
+        let CommandOutput { mut value, text, .. } = self.preview(connection).await?;
         let mut lines = vec![text];
         lines.extend(warning.iter().map(|warning| format!("warning: {warning}")));
         if let Some(start) = cluster
@@ -103,7 +112,11 @@ impl ClusterReleaseArgs {
                 .map(kill_switch::format_switch),
         );
         if self.yes {
-            let request = admin::ReleaseRestoreRequest { by: self.by, failure_time: Some(instant::to_pb(failed_at)) };
+            let request = admin::ReleaseRestoreRequest {
+                by: self.by,
+                failure_time: Some(instant::to_pb(failed_at)),
+                continued_journeys: self.continued,
+            };
             connection
                 .client()
                 .ask(request, async |node, request| node.cluster().release_restore(request).await)
@@ -113,18 +126,66 @@ impl ClusterReleaseArgs {
                 "To see the messages that the old cluster may have sent: baton message list --state unknown".to_owned(),
             );
         } else if !source.rehearsal {
-            lines.push(format!("Nothing was changed. To release: baton cluster release --failed-at {failed_at} --yes"));
+            let continued: Vec<_> = self.continued.iter().map(|journey| format!("--continue {journey} ")).collect();
+            let command = format!("baton cluster release --failed-at {failed_at} {}--yes", continued.concat());
+            lines.push(format!("Nothing was changed. To release: {command}"));
         }
         value["warning"] = warning.into();
         value["released"] = self.yes.into();
         Ok(CommandOutput::new(value, lines.join("\n")))
     }
 
+    /// Shows what the release would send, and the most duplicates that continuing each journey can cause.
+    async fn preview(&self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+        let mut preview = catch_up::preview(connection, self.failed_at, Vec::new()).await?;
+        let journeys = DroppedMessages::by_journey(&preview);
+        if let Some(unknown) = self.continued.iter().find(|journey| !journeys.contains_key(*journey)) {
+            let message = format!("cannot continue `{unknown}`: the release would drop no message of such a journey");
+            return Err(CliError::usage(message, "run the command without --continue and --yes to see the journeys"));
+        }
+        if !self.continued.is_empty() {
+            preview = catch_up::preview(connection, self.failed_at, self.continued.clone()).await?;
+        }
+        let CommandOutput { mut value, text, .. } = catch_up::build_output(&preview);
+        let mut lines = vec![text];
+        value["duplicates_max"] = json!({});
+        for (journey, DroppedMessages { count, duplicates_max }) in journeys {
+            let sent = format!("the old cluster has sent at most {duplicates_max} of {}", counted(count, "message"));
+            lines.push(if self.continued.contains(&journey) {
+                format!("{journey} continues: {sent}, which would be duplicates")
+            } else {
+                format!("{journey}: {sent} that would be dropped. To send them all, add --continue {journey}")
+            });
+            value["duplicates_max"][journey] = duplicates_max.into();
+        }
+        Ok(CommandOutput::new(value, lines.join("\n")))
+    }
+
     async fn has_grown(&self, source: &admin::RestoreSource, process_env: &ProcessEnv) -> Result<bool, CliError> {
-        // The address is empty if the cluster was restored from a backup.
-        let Ok(address) = source.archive.parse() else { return Ok(false) };
+        // A backup has no rounds.
+        let Some(address) = source.archive.parse().ok().filter(|_| source.round > 0) else { return Ok(false) };
         let archive =
             ClusterArchive { location: StoreDirectory::open(&address, &self.server.to_config(process_env)).await? };
         Ok(archive.newest_number().await? > source.round)
+    }
+}
+
+/// The messages of one journey that a release drops unless the journey continues.
+#[derive(Default)]
+struct DroppedMessages {
+    count: u64,
+    /// The most of them that the old cluster can have sent.
+    duplicates_max: u64,
+}
+
+impl DroppedMessages {
+    fn by_journey(preview: &admin::CatchUpPreview) -> BTreeMap<String, Self> {
+        let mut journeys = BTreeMap::<String, Self>::new();
+        for step in preview.messages.iter().filter(|step| step.drop > 0) {
+            let dropped = journeys.entry(step.journey.clone()).or_default();
+            dropped.count += step.drop;
+            dropped.duplicates_max += step.sendable.map_or(step.drop, |sent| step.drop.min(sent + step.attempted));
+        }
+        journeys
     }
 }

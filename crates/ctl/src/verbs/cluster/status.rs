@@ -125,6 +125,7 @@ mod tests {
         admin::Cluster {
             archive: None,
             restore_source: None,
+            restore_wait: 0,
             scrub: None,
             closed: false,
             id: "ba70".repeat(8),

@@ -1,38 +1,49 @@
-//! Chooses the backup to restore. It never guesses between clusters, and never takes a backup of the empty target.
+//! Chooses the backup or archive to restore. It never guesses between several, and never takes a backup of the empty
+//! target.
 
+use baton_backup::archive::ClusterArchive;
+use baton_backup::{BackupManifest, CompleteBackup, Inventory};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use jiff::Timestamp;
 
+use crate::verbs::backup::archive;
 use crate::{CliError, CliExit, ClusterConnection};
-use baton_backup::series::{self, SeriesEntry};
-use baton_backup::{BackupManifest, CompleteBackup, StoreDirectory};
 
-/// Returns the backup at the location, or the newest one in it. `target` is the id of the cluster to restore into.
-pub(super) async fn choose(location: StoreDirectory, target: &str) -> Result<CompleteBackup, CliError> {
-    let members =
-        if location.manifest().await?.is_some() { Vec::new() } else { series::list_entries(&location).await? };
-    let mut newest: Vec<CompleteBackup> = Vec::new();
-    for SeriesEntry { name, manifest } in members {
-        match manifest.map_err(CliError::from) {
-            // An older backup is no substitute for a damaged one unless the operator names it.
-            Err(failure) if newest.is_empty() || failure.exit != CliExit::Refused => return Err(failure),
-            Ok(Some(manifest))
-                if !may_be_of_target(&manifest, target)
-                    && newest.iter().all(|known| known.manifest.cluster != manifest.cluster) =>
-            {
-                newest.push(CompleteBackup { location: location.subdirectory(&name), manifest });
-            }
-            _ => {}
+/// What a restore reads.
+pub(super) enum RestoreChoice {
+    Backup(Box<CompleteBackup>),
+    Archive(ClusterArchive),
+}
+
+/// Returns the only current backup or archive. `target` is the id of the cluster to restore into.
+pub(super) fn choose(inventory: &Inventory, target: &str) -> Result<RestoreChoice, CliError> {
+    let archives = inventory.current_archives();
+    let mut backups = match inventory.current_backups(|manifest| !may_be_of_target(manifest, target)) {
+        Err(_) if !archives.is_empty() => Vec::new(),
+        backups => backups?,
+    };
+    if archives.is_empty() && backups.is_empty() {
+        // An empty backup may be that of a predecessor with the same id.
+        backups.extend(inventory.current_backups(|_| true)?.into_iter().next());
+    }
+    match (&archives[..], backups.len()) {
+        ([head], 0) => return Ok(RestoreChoice::Archive(head.archive.clone())),
+        ([], 0 | 1) => {
+            return Ok(RestoreChoice::Backup(Box::new(backups.pop().ok_or_else(|| inventory.empty_error())?)));
         }
+        _ => {}
     }
-    if newest.len() > 1 {
-        return Err(ambiguity_error(&location, &newest));
-    }
-    match newest.pop() {
-        Some(backup) => Ok(backup),
-        None => Ok(series::newest(location).await?),
-    }
+    let address = inventory.location.address();
+    let message = if archives.is_empty() {
+        format!("{address} has backups of {} different clusters", backups.len())
+    } else {
+        format!("{address} has more than one archive or backup")
+    };
+    Err(CliError {
+        details: archives.into_iter().map(archive::describe).chain(backups.iter().map(describe_backup)).collect(),
+        ..CliError::new(CliExit::Refused, message, "run the command again with the path of one of them")
+    })
 }
 
 /// Fails if the backup was taken of the target while it waited for its restore.
@@ -58,14 +69,9 @@ fn may_be_of_target(manifest: &BackupManifest, target: &str) -> bool {
     manifest.cluster == target && manifest.is_blank()
 }
 
-fn ambiguity_error(location: &StoreDirectory, newest: &[CompleteBackup]) -> CliError {
-    let line = |CompleteBackup { location, manifest }: &CompleteBackup| {
-        let blank = if manifest.is_blank() { ", which was empty" } else { "" };
-        format!("{} is the newest backup of cluster {}{blank}", location.address(), manifest.cluster)
-    };
-    let message = format!("{} has backups of {} different clusters", location.address(), newest.len());
-    let failure = CliError::new(CliExit::Refused, message, "run the command again with the path of one backup");
-    CliError { details: newest.iter().map(line).collect(), ..failure }
+fn describe_backup(CompleteBackup { location, manifest }: &CompleteBackup) -> String {
+    let blank = if manifest.is_blank() { ", which was empty" } else { "" };
+    format!("{} is the newest backup of cluster {}{blank}", location.address(), manifest.cluster)
 }
 
 /// When the cluster was initialised, if that is among the newest entries of its audit log.

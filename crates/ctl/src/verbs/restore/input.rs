@@ -1,13 +1,20 @@
 //! The input of a restore: a backup with its supplement (later opt-outs, merges and erasures), or an archive.
 
 use baton_backup::archive::{ArchiveContents, ClusterArchive};
-use baton_backup::{AgeIdentities, BackupPart, CompleteBackup, PieceStream, StoreDirectory};
+use baton_backup::{
+    AgeIdentities, BackupManifest, BackupPart, CompleteBackup, Inventory, PieceStream, StoreDirectory, StoredSettings,
+};
+use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
-use futures::stream::{self, StreamExt};
+use futures::stream::{self, StreamExt, TryStreamExt};
 
-use super::{RestoreArgs, choice};
+use super::RestoreArgs;
+use super::choice::{self, RestoreChoice};
 use crate::verbs::backup::{archive, bar};
 use crate::{CliError, CliExit};
+
+/// The default of `Settings.erase_deadline_ms`, which is seven days.
+const ERASE_DEADLINE_DEFAULT_MS: i64 = 7 * 24 * 3_600_000;
 
 pub(super) struct RestoreInput {
     /// The backup or, for an archive, the equivalent backup.
@@ -23,23 +30,28 @@ impl RestoreArgs {
         &self,
         location: StoreDirectory,
         target: &admin::Cluster,
-        settings: &admin::Settings,
     ) -> Result<RestoreInput, CliError> {
-        if let Some(archive) = archive::choose(&location).await? {
-            return self.open_archive(archive, target, settings).await;
-        }
-        let backup = choice::choose(location, &target.id).await?;
+        let mut input = match choice::choose(&Inventory::read(location).await?, &target.id)? {
+            RestoreChoice::Backup(backup) => self.open_backup(*backup, target).await?,
+            RestoreChoice::Archive(archive) => self.open_archive(archive, target).await?,
+        };
+        input.source.rehearsal = self.rehearsal;
+        input.source.restored_time = input.backup.manifest.time.map(instant::to_pb);
+        Ok(input)
+    }
+
+    async fn open_backup(&self, backup: CompleteBackup, target: &admin::Cluster) -> Result<RestoreInput, CliError> {
         let identities = self.identity.open(&backup.location, backup.manifest.sample()).await?;
-        let source = admin::RestoreSource { rehearsal: self.rehearsal, ..Default::default() };
+        let mut source = admin::RestoreSource::default();
+        if target.restore_wait() == admin::RestoreWait::Requested {
+            source.archive = backup.location.address().clone().absolute().to_string();
+            // A broadcast of this version may not have reached all customers yet.
+            source.unadopted_version = backup.manifest.definitions_version();
+        }
         Ok(RestoreInput { supplement: backup.supplement().await?, backup, archive: None, source, identities })
     }
 
-    async fn open_archive(
-        &self,
-        archive: ClusterArchive,
-        target: &admin::Cluster,
-        settings: &admin::Settings,
-    ) -> Result<RestoreInput, CliError> {
+    async fn open_archive(&self, archive: ClusterArchive, target: &admin::Cluster) -> Result<RestoreInput, CliError> {
         let location = archive.location.clone();
         let address = location.address().clone().absolute().to_string();
         // An interrupted restore continues with the same state, even if the archive has grown.
@@ -63,9 +75,9 @@ impl RestoreArgs {
             archive: address,
             round: inspection.last_round,
             unadopted_version: contents.unadopted_version().unwrap_or(0),
-            rehearsal: self.rehearsal,
+            ..Default::default()
         };
-        let backup = CompleteBackup { location, manifest: contents.manifest(settings) };
+        let backup = CompleteBackup { location, manifest: contents.manifest()? };
         Ok(RestoreInput {
             backup,
             supplement: None,
@@ -77,6 +89,50 @@ impl RestoreArgs {
 }
 
 impl RestoreInput {
+    /// Whether the restore ends in a catch-up that only `baton cluster release` finishes.
+    pub fn waits_for_release(&self) -> bool {
+        !self.source.archive.is_empty()
+    }
+
+    /// The request that gives the cluster the backup's settings, unless it has them.
+    pub async fn changed_settings(
+        &self,
+        target: &admin::Settings,
+    ) -> Result<Option<admin::SetSettingsRequest>, CliError> {
+        let mut request = self.settings().await?.changes(target).unwrap_or_default();
+        // 0.3.0 did not restore these from a backup, so its scripts may have set them beforehand.
+        if !self.waits_for_release() {
+            request.erase_days.take_if(|_| target.erase_deadline_ms != ERASE_DEADLINE_DEFAULT_MS);
+            request.visitor_days.take_if(|_| target.visitor_retention_ms != 0);
+            request.silent_days.take_if(|_| target.silent_retention_ms != 0);
+            request.merge_blocked_ids.take_if(|_| !target.merge_blocked_ids.is_empty());
+        }
+        Ok((request != admin::SetSettingsRequest::default()).then_some(request))
+    }
+
+    /// The newest settings: those of the supplement, or else of the backup.
+    async fn settings(&self) -> Result<StoredSettings, CliError> {
+        let Some(file) = self.newest(|manifest| manifest.all_settings.as_ref()) else {
+            return Ok(self.backup.manifest.settings.clone());
+        };
+        let pieces: Vec<_> = file.try_collect().await?;
+        serde_json::from_slice(&pieces.concat()).map_err(|error| {
+            let message = format!("cannot read the settings of the backup: {error}");
+            CliError::new(CliExit::Refused, message, "use the version of Baton that wrote it")
+        })
+    }
+
+    /// The newest keys, so that a key which was revoked before the supplement stays revoked.
+    pub fn keys(&self, part: &BackupPart) -> PieceStream<'_> {
+        let of_backup = self.newest(|manifest| manifest.keys.as_ref()).filter(|_| self.archive.is_none());
+        of_backup.unwrap_or_else(|| self.pieces(part))
+    }
+
+    fn newest(&self, part: fn(&BackupManifest) -> Option<&BackupPart>) -> Option<PieceStream<'_>> {
+        let mut newest_first = self.supplement.iter().chain([&self.backup]);
+        newest_first.find_map(|one| Some(one.location.pieces(part(&one.manifest)?.files(), &self.identities)))
+    }
+
     pub fn pieces(&self, part: &BackupPart) -> PieceStream<'_> {
         match &self.archive {
             Some(contents) => contents.pieces(part),

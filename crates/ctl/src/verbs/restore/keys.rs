@@ -1,5 +1,5 @@
-//! Restores API keys and browser keys, from a backup only on request: a key that was revoked after the backup would
-//! work again.
+//! Restores API keys and browser keys. A restore that does not wait for its release brings them only on request,
+//! because a key that was revoked after the backup would work again.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ type RestoredKeyNames = BTreeMap<String, String>;
 /// Which keys to restore.
 #[derive(Debug, clap::Args)]
 pub(super) struct KeyOptions {
-    /// Also restore API keys and browser keys, which is the default for an archive
+    /// Also restore API keys and browser keys, which is the default for an archive and with `cluster.await_restore`
     ///
     /// A key that was revoked or rotated after the backup becomes valid again, with its old secret.
     #[arg(long, group = "with_keys")]
@@ -37,9 +37,9 @@ impl KeyOptions {
         &self,
         manifest: &'m BackupManifest,
         cluster: &admin::Cluster,
-        is_archive: bool,
+        is_default: bool,
     ) -> Result<Option<&'m BackupPart>, CliError> {
-        if !self.keys && !self.only_keys && !is_archive {
+        if !(self.keys || self.only_keys || (is_default && manifest.keys.is_some())) {
             return Ok(None);
         }
         if manifest.keys.is_none() {
@@ -63,7 +63,7 @@ impl KeyOptions {
         part: &BackupPart,
     ) -> Result<RestoredKeyNames, CliError> {
         // The checksum is compared at the end of the file, and a restored key works at once.
-        let pieces: Vec<_> = sender.from.pieces(part).try_collect().await?;
+        let pieces: Vec<_> = sender.from.keys(part).try_collect().await?;
         let mut names = RestoredKeyNames::new();
         for rows in pieces {
             let excluded_keys = self.except_key.clone();

@@ -50,6 +50,6 @@ pub(super) async fn open(
     let system = SystemGroup::new(group, context.clock(), context.node(), local);
     system.refresh().await?;
     upgrade::check(&system, DataFormat(context.config.cluster.format_max))?;
-    context.guard.follow_topology(&system);
+    context.guard.follow_topology(&system, &context.config);
     Ok(system)
 }

@@ -8,6 +8,7 @@ use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion};
 use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
+use baton_model::text_id::JourneyId;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::archive::{RestoreSource, restore_source_write};
 use baton_storage::records::restoration_write;
@@ -18,17 +19,28 @@ use crate::system::update::TopologyUpdate;
 
 impl TopologyUpdate {
     /// Records what is about to be restored.
-    pub fn begin_restore(&mut self, source: RestoreSource) {
+    pub fn set_restore_source(&mut self, source: RestoreSource) {
         if self.topology.restore_source != source {
             self.writes.push(restore_source_write(&source));
             self.topology.restore_source = source;
         }
     }
 
-    /// Finishes the catch-up. After a backup, that turns off the kill switch which began it.
-    pub fn release_restore(&mut self, finish: CatchUpFinish) -> Result<(), ClusterError> {
+    /// Finishes the catch-up, and turns off the kill switch if that began it. The messages of `continued_journeys` are
+    /// not dropped.
+    pub fn release_restore(
+        &mut self,
+        finish: CatchUpFinish,
+        continued_journeys: Vec<JourneyId>,
+    ) -> Result<(), ClusterError> {
         let is_waiting = self.topology.catch_up().is_some();
         self.finish_catch_up(true, finish)?;
+        if continued_journeys != self.topology.restore_source.continued_journeys {
+            if !is_waiting {
+                return Err(ClusterError::refused("the cluster was already released, with other continued journeys"));
+            }
+            self.set_restore_source(RestoreSource { continued_journeys, ..self.topology.restore_source.clone() });
+        }
         if is_waiting && self.topology.restore_source.archive.is_none() {
             self.set_kill_switch(&KillSwitchScope::Everything, None, finish.at);
         }
@@ -40,16 +52,21 @@ impl TopologyUpdate {
     /// events.
     pub fn inherit_restoration(&mut self, backed_up: RestoreState, version: DefinitionsVersion) {
         if backed_up.unfinished_catch_up().is_some() && self.topology.format() >= Some(DataFormat::ARCHIVES) {
-            // A broadcast of this version may not have reached all customers yet.
-            self.begin_restore(RestoreSource { unadopted_version: version, ..self.topology.restore_source.clone() });
+            self.set_restore_source(RestoreSource {
+                // A broadcast of this version may not have reached all customers yet.
+                unadopted_version: version,
+                // The backup also lacks what the first restore had lost.
+                restored_time: None,
+                ..self.topology.restore_source.clone()
+            });
         }
         self.put_restoration(RestoreState { catch_up: backed_up.unfinished_catch_up(), ..backed_up });
     }
 
     /// Records the restore when the last piece of the backup arrives, before the backup's kill switches are added.
     ///
-    /// A catch-up begins for an archive, for a rehearsal, or if an operator has turned on this cluster's global kill
-    /// switch, even if that has expired during the restore.
+    /// A catch-up begins if the source has an address, for a rehearsal, or if an operator has turned on this
+    /// cluster's global kill switch, even if that has expired during the restore.
     pub fn end_restore(
         &mut self,
         source_cluster: Option<ClusterId>,

@@ -1,0 +1,104 @@
+//! A cluster that waits for its restore asks its callers to try again, and then waits for its release.
+
+use std::cell::Cell;
+
+use serde_json::json;
+use tests::caller::TestCaller;
+use tests::curl::curl;
+
+use super::encryption::{IDENTITIES, RECIPIENTS};
+use crate::erasure::{CustomerFixture, DOCUMENTS, FRIDAY, MONDAY, PUBLIC_URL, did, text, with_default_email};
+use crate::harness::{NodeProcess, result};
+
+/// The status of a one-click unsubscribe, of a provider's webhook, of an erasure and of an event with an unknown key.
+async fn statuses(fixture: &CustomerFixture, unsubscribe: &str) -> [u16; 4] {
+    let post = async |path: &str| curl(&[&fixture.public(path), "-d", "List-Unsubscribe=One-Click"], b"").await.status;
+    let operator = fixture.operator();
+    let erasure = json!({"customer_id": "eve", "by": "ada", "reason": "asked"}).to_string();
+    let event = ["-H", "authorization: Bearer baton_old", "-H", "content-type: application/json", "-d", "{}"];
+    [
+        post(unsubscribe).await,
+        post("/providers/postmark").await,
+        operator.post("/baton.v1.CustomerService/Erase", &erasure).await.status,
+        operator.curl(&operator.url("/baton.v1.EventService/Ingest"), &event).await.status,
+    ]
+}
+
+fn admin(fixture: &CustomerFixture) -> TestCaller {
+    TestCaller::new(format!("unix:{}", fixture.file("data/admin.sock")))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plain_backup_is_restored_like_an_archive() {
+    let old = CustomerFixture::configured(2, MONDAY, "").await;
+    old.operator().apply(DOCUMENTS).await;
+    old.ingest([with_default_email("ada"), did("ada", "Asked"), did("ada", "Browsed")]).await;
+    let offer = old.deliveries().pop().unwrap();
+    let unsubscribe = text(&offer["message"]["text"]).trim().strip_prefix(PUBLIC_URL).unwrap();
+    let backups = old.file("backups");
+    for command in [
+        "key create shop --role ingest",
+        "key create leaked --role ingest",
+        "cluster settings --history-days 99 --merge on --merge-blocked-ids kiosk",
+        &format!("backup {backups} --recipient {}", RECIPIENTS[0]),
+        "cluster split --to-count 3 --wait",
+        &format!("backup {backups} --supplement"),
+        "key revoke leaked",
+        "cluster settings --silent-days 700 --erase-days 3",
+        &format!("backup {backups} --supplement"),
+    ] {
+        admin(&old).run(command).await;
+    }
+    let listed = old.json(&format!("backup list {backups}")).await;
+    assert_eq!([0, 1].map(|index| &listed["backups"][index]["encrypted"]), [true; 2], "the split causes a backup");
+
+    let settings = format!("public.url = '{PUBLIC_URL}'\ncluster.await_restore = true");
+    let node = NodeProcess::with_test_clock(3, FRIDAY, &settings).await;
+    let new = CustomerFixture { node, now: Cell::new(FRIDAY.parse().unwrap()) };
+    assert_eq!(statuses(&new, unsubscribe).await, [503; 4]);
+    let event = result(new.node.connection(), did("ben", "Early")).await;
+    assert!(format!("{event:?}").contains("no_documents"), "{event:?}");
+    assert!(new.refusal("cluster health").await.contains("waiting for its restore"));
+
+    std::fs::write(new.file("identity.txt"), IDENTITIES[0]).unwrap();
+    let restored = new.json(&format!("restore {backups} --identity {}", new.file("identity.txt"))).await;
+    assert_eq!((&restored["catching_up"], &restored["keys"]), (&json!(true), &json!({"shop": "shop"})));
+    assert_eq!(new.json("cluster settings").await, old.json("cluster settings").await);
+    assert!(new.run("event names").await.contains("Browsed"));
+    assert_eq!(statuses(&new, unsubscribe).await, [200, 404, 200, 401]);
+
+    new.run("cluster release --failed-at 2026-03-03T00:00:00Z --yes").await;
+    new.settle().await;
+    assert_eq!(new.sent(), ["ada: Reminder"]);
+    assert_eq!(new.subscriptions("ada").await, json!([["offers", "unsubscribed"]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_cluster_with_an_archive_is_healthy_and_opens_with_its_first_publish() {
+    let directory = tempfile::tempdir().unwrap();
+    let archive = format!("archive.location = '{}'", directory.path().display());
+    let fixture = CustomerFixture::configured(1, MONDAY, &archive).await;
+    assert_eq!(statuses(&fixture, "/unsubscribe/x").await, [503; 4]);
+    assert!(fixture.run("cluster health").await.contains("warning: the cluster has an archive but no documents"));
+    for page in ["/cluster", "/customers", "/messages", "/conversations"] {
+        assert_eq!(fixture.operator().get(fixture.node.http(), &format!("/console{page}")).await.0, 200, "{page}");
+    }
+    fixture.operator().apply(DOCUMENTS).await;
+    assert_eq!(statuses(&fixture, "/unsubscribe/x").await, [404, 404, 200, 401]);
+    assert!(!fixture.run("cluster health").await.contains("restore"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_other_empty_cluster_serves_until_a_restore_begins() {
+    let (old, backups) = super::node().await;
+    super::back_up(&old, &backups, &[]).await;
+    let new = CustomerFixture::configured(1, MONDAY, "").await;
+    assert!(!new.exists("ada").await);
+    let restore = format!("restore {}", backups.display());
+    // This stops after the shards.
+    new.refusal(&format!("{restore} --keys --except-key typo")).await;
+    assert_eq!(statuses(&new, "/unsubscribe/x").await, [503; 4]);
+    assert!(new.refusal("cluster health").await.contains("waiting for its restore"));
+    new.run(&restore).await;
+    assert!(new.exists("ada").await);
+}
