@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use tests::events::{identify, track};
 use tests::forensics::files_with;
 use tests::waiting::eventually;
+use tokio::io::AsyncReadExt;
 
 use crate::erasure::{CustomerFixture, DOCUMENTS, MONDAY, did, subscription, text, with_default_email};
 
@@ -127,8 +128,61 @@ async fn consumer_is_notified_of_expired_changes_and_a_restore() {
     let new = CustomerFixture::configured(3, MONDAY, "").await;
     new.run(&format!("restore {}", old.file("backups"))).await;
     assert!(new.refusal("feed read crm").await.contains("was restored"));
+    new.ingest([did("ada", "Ordered")]).await;
+    new.run("feed reset crm").await;
+    assert_eq!(types(&read(&new, "crm").await), "event permissions profile", "it begins at the restore");
     new.run("feed reset crm").await;
     assert_eq!(types(&read(&new, "crm").await), "permissions profile");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_what_the_next_program_has_taken_is_acknowledged() {
+    let fixture = start().await;
+    fixture.run("feed create crm --types event").await;
+    fixture.ingest([did("ada", "Ordered")]).await;
+    let is_pending = async || read(&fixture, "crm --peek").await.len() == 1;
+
+    let mut reader = fixture.node.spawn_command(&["feed", "read", "crm"]);
+    let mut pipe = reader.stdout.take().unwrap();
+    pipe.read_u8().await.unwrap();
+    drop(pipe);
+    let stderr = reader.wait_with_output().await.unwrap().stderr;
+    assert!(stderr.starts_with(b"warning: the pipe was closed") && is_pending().await);
+
+    assert!(fixture.refusal("feed read crm -- grep Refunded").await.contains("`grep` failed"));
+    assert!(is_pending().await);
+    assert_eq!(fixture.run("feed read crm -- grep -c Ordered").await, "1");
+    assert!(!is_pending().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_its_own_key_acknowledges_the_changes_of_a_tied_consumer() {
+    let (_cluster, admin) = crate::harness::start_secured("").await;
+    let own = admin.with_key("create loader --role read").await;
+    let other = admin.with_key("create dashboard --role read").await;
+    assert!(admin.try_run("feed create crm --for-key laoder").await.unwrap_err().contains("baton key list"));
+    admin.run("feed create crm --for-key loader").await;
+    admin.run("suppression add ada@example.org").await;
+    assert!(other.try_run("feed read crm").await.unwrap_err().contains("is tied to API key `loader`"));
+    assert!(own.run("feed read crm").await.contains("ada@example.org"));
+    assert_eq!(other.run("feed read crm --peek").await, "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clicks_on_different_products_all_arrive_once() {
+    let fixture = start().await;
+    fixture.ingest([with_default_email("ada"), did("ada", "Joined")]).await;
+    fixture.run("feed create crm --types outcome").await;
+    let urls = ["https://shop.example/product?id=1", "https://shop.example/product?id=2"];
+    for url in urls.repeat(2) {
+        let message = &fixture.deliveries()[0]["send_id"];
+        let click =
+            json!({"customer_id": "ada", "message_id": message, "outcome": "MESSAGE_OUTCOME_CLICKED", "detail": url});
+        let response = fixture.operator().post("/baton.v1.MessageService/ReportOutcome", &click.to_string()).await;
+        assert_eq!(response.status, 200, "{response:?}");
+    }
+    let changes = read(&fixture, "crm").await;
+    assert_eq!(changes.iter().map(|change| text(&change["outcome"]["detail"])).collect::<Vec<_>>(), urls);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -43,7 +43,10 @@ async fn after_a_quarter_the_company_can_read_everything_and_its_books_balance()
             7 => support::tidy_up_customers(company).await,
             8 => platform::split_a_shard_and_survive_a_crash(company).await,
             9 => privacy::honour_requests(company).await,
-            10 => marketing::revise_the_journeys(company).await,
+            10 => {
+                analytics::try_a_crm(company).await;
+                marketing::revise_the_journeys(company).await;
+            }
             11 => marketing::narrow_the_advertising_audience(company).await,
             12 => marketing::send_a_newsletter(company, "march").await,
             _ => {

@@ -42,7 +42,7 @@ pub(crate) struct Providers {
 #[derive(Default)]
 struct ProviderRecords {
     deliveries: Vec<Delivery>,
-    /// The HTTP status for a customer or a list, if it is not 200.
+    /// The HTTP status for a customer, a list or a consumer of the feed, if it is not 200.
     statuses: BTreeMap<String, u16>,
 }
 
@@ -55,7 +55,7 @@ impl Providers {
         Self { server: FakeHttpServer::start(respond).await, records }
     }
 
-    /// The nodes' configuration of the providers `gateway` and `ads`, and of `office`, which only receives emails.
+    /// The configuration of the providers `gateway`, `ads` and `crm`, and of `office`, which only receives emails.
     pub(crate) fn settings(&self) -> String {
         let provider = format!(
             "{{type = 'webhook', url = '{}', secret = 'whsec_dGhlIHRlc3QgY29tcGFueQ=='}}",
@@ -63,10 +63,10 @@ impl Providers {
         );
         let office =
             "{type = 'smtp', host = '127.0.0.1', port = 1, from = 'shop@shop.example', webhook_password = 'open'}";
-        format!("delivery.providers = {{gateway = {provider}, ads = {provider}, office = {office}}}")
+        format!("delivery.providers = {{gateway = {provider}, ads = {provider}, crm = {provider}, office = {office}}}")
     }
 
-    /// Responds with this status to all further requests about a customer or a list.
+    /// Responds with this status to all further requests about a customer, a list or a consumer.
     pub(crate) fn respond(&self, subject: &str, status: u16) {
         self.records.lock().unwrap().statuses.insert(subject.to_owned(), status);
     }
@@ -103,7 +103,7 @@ impl ProviderRecords {
     fn receive(&mut self, request: &RecordedRequest) -> u16 {
         let body: Value = serde_json::from_slice(&request.body).unwrap();
         let data = &body["data"];
-        let subject = text(data.get("list").unwrap_or(&data["customer_id"]));
+        let subject = text(data.get("list").or(data.get("consumer")).unwrap_or(&data["customer_id"]));
         let status = self.statuses.get(subject).copied().unwrap_or(200);
         // The send id is the idempotency key.
         let is_repeated = self.deliveries.iter().any(|delivery| data["send_id"] == delivery.id);

@@ -29,6 +29,7 @@ fn feed_rows_match_golden_bytes() {
         provider: Some("hook".to_owned()),
         types: vec!["event".to_owned()],
         retention_seconds: 5,
+        key: None,
     };
     let consumer = ConsumerRecord { settings, cursor: "cursor".to_owned(), expires_at: Some(at) };
     let target = ExternalList { provider: "meta".to_owned(), list: "1".to_owned(), key: "email".to_owned() };
@@ -64,6 +65,22 @@ fn feed_rows_match_golden_bytes() {
     assert_eq!(consumers::consumers(read.as_ref()).unwrap(), [consumer]);
     assert_eq!(syncs::control(read.as_ref(), &target).unwrap(), Some(control));
     assert_eq!(holders::with_tag(read.as_ref(), &target, 12).unwrap(), [(id, holder)]);
+}
+
+#[test]
+fn a_consumer_with_a_key_matches_golden_bytes() {
+    let settings = ConsumerSettings {
+        name: "crm".to_owned(),
+        provider: None,
+        types: Vec::new(),
+        retention_seconds: 5,
+        key: Some("loader".to_owned()),
+    };
+    let consumer = ConsumerRecord { settings, cursor: "cursor".to_owned(), expires_at: None };
+    let written = [text(&consumers::consumer_write("crm", Some(&consumer)))];
+    assert_eq!(golden("feed-consumer-2.txt", &written), written);
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(consumers::consumers(stored(&directory, "feed-consumer-2.txt").as_ref()).unwrap(), [consumer]);
 }
 
 #[test]

@@ -1,10 +1,14 @@
 //! `baton.v1.FeedService`. Any node reads the feed, and the leader of the suppression list changes its consumers.
 
+use std::sync::Arc;
+
+use baton_control::access::NodeGatekeeper;
 use baton_jobs::feed::ChangeFeed;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace};
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::server::admitted_call::AdmittedCall;
 use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::feed_service_client::FeedServiceClient;
@@ -17,6 +21,7 @@ use crate::list_leader::ListLeaderForwarder;
 
 pub(crate) struct FeedService {
     pub(crate) feed: ChangeFeed,
+    pub(crate) guard: Arc<NodeGatekeeper>,
     pub(crate) leader: ListLeaderForwarder,
     /// Becomes true when the server shuts down.
     pub(crate) shutdown: watch::Receiver<bool>,
@@ -32,6 +37,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         by: &AuditActor,
     ) -> Result<Response<pb::Consumer>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
+        self.check_key_exists(&request.get_ref().key).map_err(RpcError::from)?;
         let here = |request: pb::CreateConsumerRequest| async move { self.feed.create(request, by).await };
         self.leader.call(request, here, method!(FeedServiceClient::create_consumer)).await
     }
@@ -55,6 +61,18 @@ impl pb::feed_service_server::FeedService for FeedService {
         self.leader.call(request, here, method!(FeedServiceClient::reset_consumer)).await
     }
 
+    async fn skip_change(
+        &self,
+        request: Request<pb::SkipChangeRequest>,
+        by: &AuditActor,
+    ) -> Result<Response<pb::SkipChangeResponse>, Status> {
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
+        let here = |request: pb::SkipChangeRequest| async move {
+            self.feed.skip(&request.name, request.change_id, by).await.map(|()| pb::SkipChangeResponse {})
+        };
+        self.leader.call(request, here, method!(FeedServiceClient::skip_change)).await
+    }
+
     async fn delete_consumer(
         &self,
         request: Request<pb::DeleteConsumerRequest>,
@@ -72,6 +90,10 @@ impl pb::feed_service_server::FeedService for FeedService {
         request: Request<pb::AcknowledgeRequest>,
     ) -> Result<Response<pb::AcknowledgeResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
+        // Only the node that has admitted the call knows the caller.
+        if let Some(call) = request.extensions().get::<Arc<AdmittedCall>>() {
+            self.feed.check_key(&request.get_ref().consumer, &call.principal).await?;
+        }
         let here = |request: pb::AcknowledgeRequest| async move {
             self.feed.acknowledge(&request.consumer, &request.cursor).await.map(|()| pb::AcknowledgeResponse {})
         };
@@ -114,6 +136,14 @@ impl pb::feed_service_server::FeedService for FeedService {
 }
 
 impl FeedService {
+    fn check_key_exists(&self, name: &str) -> Result<(), RequestError> {
+        let keyring = self.guard.all_keys(&self.feed.customers.system.topology());
+        if name.is_empty() || keyring.keys.keys().any(|known| known.as_str() == name) {
+            return Ok(());
+        }
+        Err(invalid_field("key", "is not the name of an API key: see `baton key list`"))
+    }
+
     async fn audit(&self, request: &Request<pb::ReadFeedRequest>) -> Result<(), RpcError> {
         audit_export(
             &self.feed.customers.system,

@@ -88,7 +88,7 @@ mod tests {
                          Inspect Issue Lift List Look Manage Measure Merge Move Pause Pin Plan Preview Print Propose Publish \
                          Finish Read Register Stream Take Release Close \
                          Rebuild Record Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Roll Rotate \
-                         Run Save Send Serve Set Show Split Start Stop Test Transfer Upload Validate Verify Watch Write";
+                         Run Save Send Serve Set Show Skip Split Start Stop Test Transfer Upload Validate Verify Watch Write";
 
     #[test]
     fn every_visible_command_is_in_exactly_one_group() {

@@ -11,6 +11,7 @@
 mod changes;
 mod consumers;
 mod cursors;
+mod failures;
 mod partition;
 mod reading;
 mod retention;
@@ -34,6 +35,7 @@ use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::job_runner::{Job, JobRunner, JobScope};
 
+use self::failures::WebhookState;
 pub use self::reading::ChangedSubjects;
 
 /// This node's access to the feed.
@@ -57,8 +59,8 @@ pub struct FeedLeaderState {
     consumers_lock: tokio::sync::Mutex<()>,
     /// Held from reading to writing the state or the old rows of the suppression list's feed.
     list_lock: tokio::sync::Mutex<()>,
-    /// The failing webhook requests of each consumer, by partition.
-    errors: Mutex<BTreeMap<String, BTreeMap<usize, String>>>,
+    /// What holds up the webhook of each consumer.
+    webhooks: Mutex<BTreeMap<String, WebhookState>>,
     /// The consumers as last measured.
     statuses: Mutex<Vec<pb::Consumer>>,
 }

@@ -14,13 +14,12 @@ pub mod rates;
 pub mod rebuilds;
 pub mod results;
 pub mod review;
+mod sender;
 pub mod syncs;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use baton_journey::suggestions::closest_name;
-use baton_model::queue::DeliveryRoute;
-use baton_model::send::Category;
 use baton_ports::errors::QueryError;
 use baton_worker::customers::LocalCustomers;
 
@@ -56,13 +55,4 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 fn random() -> u64 {
     uuid::Uuid::new_v4().as_u64_pair().1
-}
-
-/// Returns the route for a provider request that is not a message. It yields to transactional and service messages.
-fn background_route(provider: String) -> DeliveryRoute {
-    DeliveryRoute {
-        category: Category::Marketing,
-        was_rejected_temporarily: true,
-        ..DeliveryRoute::urgent("none".parse().expect("the id is valid"), vec![provider])
-    }
 }

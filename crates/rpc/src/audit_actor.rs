@@ -125,6 +125,7 @@ attributed! {
     pb::CreateConsumerRequest,
     pb::DeleteConsumerRequest,
     pb::ResetConsumerRequest,
+    pb::SkipChangeRequest,
     pb::CreateProposalRequest,
     pb::DecideApprovalRequest, pb::DecideProposalRequest, pb::DropMessageRequest, pb::EndJourneyRequest,
     pb::EraseCustomerRequest, pb::ExportSuppressionsRequest, pb::ImportSuppressionsRequest,

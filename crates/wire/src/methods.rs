@@ -134,6 +134,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.FeedService/ListConsumers", READ),
     unary("/baton.v1.FeedService/CreateConsumer", OPERATOR),
     unary("/baton.v1.FeedService/ResetConsumer", OPERATOR),
+    unary("/baton.v1.FeedService/SkipChange", OPERATOR),
     unary("/baton.v1.FeedService/DeleteConsumer", OPERATOR),
     unary("/baton.v1.ConversationService/List", READ),
     unary("/baton.v1.ConversationService/Get", READ),

@@ -13,6 +13,21 @@ pub(crate) async fn set_up(company: &Company) {
     }
 }
 
+/// A trial of a CRM fails, because that cannot store the suppression list.
+pub(crate) async fn try_a_crm(company: &Company) {
+    company.providers.respond("crm", 422);
+    company
+        .act("FeedService/CreateConsumer", json!({"name": "crm", "provider": "crm", "types": ["suppression"]}))
+        .await;
+    let refused = eventually("a change is named", async || {
+        let listed = company.call("FeedService/ListConsumers", json!({})).await;
+        items(&listed["consumers"]).flat_map(|consumer| items(&consumer["failing_change_ids"])).next().cloned()
+    })
+    .await;
+    company.act("FeedService/SkipChange", json!({"name": "crm", "change_id": refused})).await;
+    company.act("FeedService/DeleteConsumer", json!({"name": "crm"})).await;
+}
+
 /// Continues the export, and reads the change feed.
 pub(crate) async fn update_the_warehouse(company: &mut Company) {
     company.cli.run(&format!("export {}", company.file("export"))).await;

@@ -4,7 +4,7 @@ use serde_json::json;
 use tests::events::identify;
 use tests::waiting::eventually;
 
-use crate::company::Company;
+use crate::company::{Company, items};
 
 pub(crate) async fn set_up(company: &Company) {
     company.publish(include_str!("documents/support.yaml")).await;
@@ -43,7 +43,8 @@ pub(crate) async fn answer_a_stranger(company: &mut Company) {
     company.advance_hours(1).await;
     assert_eq!(company.providers.last("baton:reply", stranger).text, "We do.");
     let providers = company.call("MessageService/ListProviders", json!({})).await;
-    assert_eq!(providers["providers"][2]["unmatched"][0]["reason"], "no_reference");
+    let office = items(&providers["providers"]).find(|provider| provider["name"] == "office").unwrap();
+    assert_eq!(office["unmatched"][0]["reason"], "no_reference");
 }
 
 /// Three receipts fail. Support retries two, drops one, and sends one a second time.

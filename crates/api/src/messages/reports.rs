@@ -1,6 +1,6 @@
 //! Records delivery reports: what happened to a message after it was sent.
 
-use baton_customer::{CustomerCommand, was_attempted};
+use baton_customer::{CustomerCommand, HistoryInput, was_attempted};
 use baton_delivery::reputation::ReputationStream;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -11,6 +11,7 @@ use baton_model::text_id::CustomerId;
 use baton_model::tracking::{ReportOrigin, link_name};
 use baton_ports::errors::QueryError;
 use baton_rpc::request::{self, RequestError, invalid_field};
+use baton_storage::records::inputs;
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -23,6 +24,9 @@ const DETAIL_CHARS_MAX: usize = 200;
 
 /// The most recipients in a report, which is more than any email has.
 const RECIPIENTS_MAX: usize = 50;
+
+/// How many of a customer's newest inputs are searched for a click. The repeat of an older click is stored again.
+const CLICK_INPUTS_MAX: usize = 200;
 
 /// A report about a sent message, such as a delivery, a bounce or a click.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,8 +78,12 @@ impl MessageService {
         let aliases = known.sections().identity.aliases.iter().map(|alias| &alias.secondary);
         let link = link_name(&detail, &aliases.chain([known.id()]).collect::<Vec<_>>())
             .filter(|_| status == MessageStatus::Clicked && self.system.format() >= DataFormat::ANALYTICS);
-        let is_known =
-            is_known && link.is_none_or(|link| known.sections().enrolments.analytics.has_clicked(send, &link));
+        let is_known = match link.filter(|_| is_known) {
+            Some(link) => {
+                known.sections().enrolments.analytics.has_clicked(send, &link) && self.has_click(&report).await?
+            }
+            None => is_known,
+        };
         let subscription = known.sections().profile.subscription(record.kind.topic.as_ref());
         let has_resubscribed = subscription
             .is_some_and(|stated| stated.value == Subscription::Subscribed && at.is_none_or(|at| stated.at <= at));
@@ -104,6 +112,20 @@ impl MessageService {
             self.providers.reputation.record_report(&stream, self.system.topology().lineage(shard), sent_at, reported);
         }
         Ok(())
+    }
+
+    /// Whether the customer's recent history has a click on exactly this URL. Statistics know only its masked name,
+    /// which the links to different products can share.
+    async fn has_click(&self, report: &OutcomeReport) -> Result<bool, QueryError> {
+        let click = report.clone();
+        let search = self.customers.read(&report.customer, move |records| {
+            let is_same = |input: &HistoryInput| {
+                matches!(input, HistoryInput::Report { send, status, detail, .. }
+                    if (send, status, detail) == (&click.send, &click.status, &click.detail))
+            };
+            Ok(inputs(records, &click.customer, u64::MAX, CLICK_INPUTS_MAX)?.iter().any(|row| is_same(&row.input)))
+        });
+        search.await
     }
 }
 

@@ -1,5 +1,7 @@
 //! Adds the services to a port.
 
+use std::sync::Arc;
+
 use baton_rpc::server::routes::{PortKind, PortRoutes};
 use baton_wire::methods;
 use baton_wire::pb::admin::v1::access_service_server::{self, AccessServiceServer};
@@ -94,6 +96,7 @@ impl NodeApi {
                         FeedServiceServer,
                         FeedService {
                             feed: self.feed(),
+                            guard: Arc::clone(&self.guard),
                             leader: self.list_leader(port),
                             shutdown: routes.shutting_down()
                         }

@@ -1,11 +1,12 @@
 //! `baton feed`
 
-use std::io::{self, Write};
+mod read;
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
 
+use self::read::FeedReadArgs;
 use super::by::by;
 use super::duration::parse_duration;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
@@ -19,7 +20,14 @@ pub enum FeedVerb {
     List,
     /// Print a consumer's new changes as JSON Lines, and acknowledge them
     Read(FeedReadArgs),
-    /// Start a consumer again at the present, after it has fallen behind the retention or the cluster was restored
+    /// Skip a change that a consumer's webhook does not accept, so that the later ones are sent
+    Skip {
+        #[command(flatten)]
+        target: FeedTarget,
+        /// Id of the change, as `baton feed list` names it
+        change: String,
+    },
+    /// Start a consumer again, after it has fallen behind the retention or the cluster was restored
     Reset {
         #[command(flatten)]
         target: FeedTarget,
@@ -49,6 +57,9 @@ pub struct FeedCreateArgs {
     /// Send the changes as signed webhooks through this provider
     #[arg(long, value_name = "PROVIDER")]
     to: Option<String>,
+    /// Let only the API key with this name acknowledge the changes
+    #[arg(long, value_name = "NAME", conflicts_with = "to")]
+    for_key: Option<String>,
     /// Deliver only these types of changes, separated by commas
     #[arg(long, value_name = "TYPES", value_delimiter = ',', value_parser = baton_model::feed::CHANGE_TYPES)]
     types: Vec<String>,
@@ -62,19 +73,6 @@ pub struct FeedCreateArgs {
     /// reset
     #[arg(long)]
     replace: bool,
-}
-
-/// Print a consumer's changes.
-#[derive(Debug, clap::Args)]
-pub struct FeedReadArgs {
-    /// Name of the consumer
-    name: String,
-    /// Keep waiting for further changes
-    #[arg(long, short)]
-    follow: bool,
-    /// Do not acknowledge, so that the changes are delivered again
-    #[arg(long, conflicts_with = "follow")]
-    peek: bool,
 }
 
 impl FeedVerb {
@@ -105,6 +103,11 @@ impl FeedVerb {
                     .await?;
                 return Ok(CommandOutput::new(json::from_pb(&done), "deleted"));
             }
+            Self::Skip { target: FeedTarget { name, by }, change } => {
+                let request = pb::SkipChangeRequest { workspace: 0, name, change_id: change, by };
+                let done = client.ask(request, async |node, request| node.feed().skip_change(request).await).await?;
+                return Ok(CommandOutput::new(json::from_pb(&done), "skipped"));
+            }
             Self::Reset { target: FeedTarget { name, by }, no_snapshot } => {
                 client
                     .ask(
@@ -116,6 +119,7 @@ impl FeedVerb {
             Self::Create(FeedCreateArgs {
                 target: FeedTarget { name, by },
                 to,
+                for_key,
                 types,
                 retention,
                 no_snapshot,
@@ -134,6 +138,7 @@ impl FeedVerb {
                     skip_snapshot: no_snapshot,
                     replace,
                     by,
+                    key: for_key.unwrap_or_default(),
                 };
                 client.ask(request, async |node, request| node.feed().create_consumer(request).await).await?
             }
@@ -142,47 +147,17 @@ impl FeedVerb {
     }
 }
 
-impl FeedReadArgs {
-    async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let client = connection.client();
-        let mut changes = client.changes(&self.name, None);
-        let mut request = pb::ReadFeedRequest { consumer: self.name, ..Default::default() };
-        loop {
-            let batch = if self.peek {
-                client.ask(request.clone(), async |node, request| node.feed().read(request).await).await?
-            } else {
-                changes.next().await?
-            };
-            let lines: String = batch.changes.iter().map(|change| json::from_pb(change).to_string() + "\n").collect();
-            let written = io::stdout().write_all(lines.as_bytes());
-            match written {
-                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
-                Err(error) => {
-                    return Err(CliError::new(
-                        CliExit::Failed,
-                        format!("cannot print the changes: {error}"),
-                        "they will be delivered again",
-                    ));
-                }
-                Ok(()) => changes.acknowledge().await?,
-            }
-            if batch.caught_up && !self.follow {
-                break;
-            }
-            request.cursor = batch.cursor;
-        }
-        Ok(CommandOutput::new(serde_json::Value::Null, ""))
-    }
-}
-
 fn format_list(consumers: Vec<pb::Consumer>) -> String {
     let duration = |seconds: u64| match seconds {
         1.. if seconds.is_multiple_of(86_400) => format!("{}d", seconds / 86_400),
         _ => format!("{:#}", SignedDuration::from_secs(seconds.cast_signed())),
     };
-    let row = |pb::Consumer { name, provider, types, retention_seconds, state, lag_seconds, error }| {
+    let row = |pb::Consumer { name, provider, types, retention_seconds, state, lag_seconds, error, key, .. }| {
         let types = if types.is_empty() { "all".to_owned() } else { types.join(",") };
-        [name, provider, types, duration(retention_seconds.into()), state, duration(lag_seconds), error]
+        [name, provider, key, types, duration(retention_seconds.into()), state, duration(lag_seconds), error]
     };
-    table(["CONSUMER", "PROVIDER", "TYPES", "RETENTION", "STATE", "LAG", "ERROR"], consumers.into_iter().map(row))
+    table(
+        ["CONSUMER", "PROVIDER", "KEY", "TYPES", "RETENTION", "STATE", "LAG", "ERROR"],
+        consumers.into_iter().map(row),
+    )
 }

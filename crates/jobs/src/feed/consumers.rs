@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use baton_control::system::audit::AuditedCall;
+use baton_model::access::{AccessError, Principal};
 use baton_model::feed::{CHANGE_TYPES, FeedCursor, FeedCursorError};
 use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
@@ -10,6 +11,7 @@ use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerRecord, ConsumerSettings};
+use baton_wire::pb::peer::v1::FeedMode;
 use baton_wire::pb::v1 as pb;
 
 use super::ChangeFeed;
@@ -33,6 +35,9 @@ impl ChangeFeed {
     /// Registers a consumer, or changes its settings.
     pub async fn create(&self, request: pb::CreateConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
         let settings = self.parse(&request)?;
+        if settings.key.is_some() {
+            self.customers.system.check_format(DataFormat::CONSUMER_OPTIONS)?;
+        }
         let _lock = self.progress.consumers_lock.lock().await;
         let all = self.consumers().await?;
         let known = all.iter().find(|known| known.settings.name == settings.name);
@@ -58,18 +63,22 @@ impl ChangeFeed {
             self.store(&record).await?;
         }
         if record.cursor.is_empty() {
-            self.restart(&mut record, !request.skip_snapshot).await?;
+            self.restart(&mut record, !request.skip_snapshot, FeedMode::Open).await?;
         }
         Ok(self.status(record).await)
     }
 
-    /// Starts a consumer again at the present.
+    /// Starts a consumer again at the present. The first reset after a restore begins at that restore, because a
+    /// snapshot would lack the events and outcomes since then.
     pub async fn reset(&self, request: pb::ResetConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
         check_name(&request.name)?;
         let _lock = self.progress.consumers_lock.lock().await;
         let mut record = self.consumer(&request.name).await?;
         self.audit("feed reset", by, &record.settings).await?;
-        self.restart(&mut record, !request.skip_snapshot).await?;
+        let begins_at_restore = self.customers.system.format() >= DataFormat::CONSUMER_OPTIONS
+            && self.is_from_before_restore(&record.cursor).await?;
+        let mode = if begins_at_restore { FeedMode::OpenAtStart } else { FeedMode::Open };
+        self.restart(&mut record, !request.skip_snapshot, mode).await?;
         Ok(self.status(record).await)
     }
 
@@ -78,6 +87,15 @@ impl ChangeFeed {
         let _lock = self.progress.consumers_lock.lock().await;
         self.audit("feed delete", by, &self.consumer(name).await?.settings).await?;
         Ok(self.write_list(vec![rows::consumer_write(name, None)]).await?)
+    }
+
+    /// Fails if the consumer is tied to another API key than the caller's.
+    pub async fn check_key(&self, name: &str, caller: &Principal) -> Result<(), RpcError> {
+        match (self.consumer(name).await?.settings.key, caller) {
+            (None, _) => Ok(()),
+            (Some(key), Principal::Key(own)) if own.name.as_str() == key => Ok(()),
+            (Some(key), _) => Err(RpcError::Access(AccessError::ConsumerKey(name.to_owned(), key))),
+        }
     }
 
     /// Stores the cursor of a consumer that reads the feed itself.
@@ -116,6 +134,7 @@ impl ChangeFeed {
             provider: None,
             types: Vec::new(),
             retention_seconds: EXPORT_RETENTION,
+            key: None,
         };
         self.store(&ConsumerRecord { settings, cursor: String::new(), expires_at: Some(expires_at) }).await
     }
@@ -153,8 +172,8 @@ impl ChangeFeed {
         }
     }
 
-    async fn restart(&self, record: &mut ConsumerRecord, with_snapshot: bool) -> Result<(), RpcError> {
-        record.cursor = self.encrypt(&self.open(with_snapshot).await?)?;
+    async fn restart(&self, record: &mut ConsumerRecord, with_snapshot: bool, mode: FeedMode) -> Result<(), RpcError> {
+        record.cursor = self.encrypt(&self.open_at(mode, with_snapshot).await?)?;
         Ok(self.store(record).await?)
     }
 
@@ -163,10 +182,11 @@ impl ChangeFeed {
     }
 
     async fn audit(&self, action: &str, by: &AuditActor, settings: &ConsumerSettings) -> Result<(), ClusterError> {
-        let detail = settings
-            .provider
-            .as_ref()
-            .map_or_else(|| "read through the API".to_owned(), |name| format!("sent to provider {name}"));
+        let detail = match (&settings.provider, &settings.key) {
+            (Some(provider), _) => format!("sent to provider {provider}"),
+            (None, Some(key)) => format!("read with API key {key}"),
+            (None, None) => "read through the API".to_owned(),
+        };
         self.customers
             .system
             .record_audit(AuditedCall::new(action, by), format!("consumer {}", settings.name), detail)
@@ -193,7 +213,11 @@ impl ChangeFeed {
             .transpose()
             .map_err(|reason| invalid_field("provider", reason))?;
         let types = CHANGE_TYPES.map(str::to_owned).into_iter().filter(|kind| request.types.contains(kind)).collect();
-        Ok(ConsumerSettings { name: request.name.clone(), provider, types, retention_seconds })
+        let key = Some(request.key.clone()).filter(|key| !key.is_empty());
+        if key.is_some() && provider.is_some() {
+            return Err(invalid_field("key", "applies only to a consumer without a provider"));
+        }
+        Ok(ConsumerSettings { name: request.name.clone(), provider, types, retention_seconds, key })
     }
 }
 

@@ -20,6 +20,11 @@ impl ChangeFeed {
     ///
     /// A consumer or a sync must exist by then, or the feed is turned off again.
     pub(crate) async fn open(&self, with_snapshot: bool) -> Result<FeedCursor, RpcError> {
+        self.open_at(FeedMode::Open, with_snapshot).await
+    }
+
+    /// Like [`Self::open`], at the position that `mode` selects.
+    pub(super) async fn open_at(&self, mode: FeedMode, with_snapshot: bool) -> Result<FeedCursor, RpcError> {
         let origin = FeedOrigin {
             incarnation: self.ensure_incarnation().await?,
             recovery: self.recovery(),
@@ -33,7 +38,7 @@ impl ChangeFeed {
                 position: FeedPosition::default(),
                 snapshot_after: with_snapshot.then(String::new),
             };
-            opening.push(self.read_partition(start, super::partition::query(origin, FeedMode::Open)));
+            opening.push(self.read_partition(start, super::partition::query(origin, mode)));
         }
         let partitions = try_join_all(opening).await?.into_iter().map(|(cursor, _)| cursor).collect();
         Ok(FeedCursor { origin, partitions })
@@ -72,13 +77,7 @@ impl ChangeFeed {
     /// Decrypts a cursor and maps it to the current shards. Fails if the cluster has lost changes since the cursor was
     /// made.
     pub(super) async fn decrypt(&self, text: &str) -> Result<FeedCursor, RpcError> {
-        let (cipher, _) = self.cursor_keys()?;
-        let parsed = BASE64_URL_SAFE_NO_PAD.decode(text.trim()).ok().and_then(|mut bytes| {
-            let (sealed, nonce) = bytes.split_last_chunk_mut()?;
-            rows::decode_cursor(cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), sealed).ok()?)
-                .ok()
-        });
-        let mut cursor = parsed.ok_or_else(|| {
+        let mut cursor = self.unseal(text)?.ok_or_else(|| {
             invalid_field("cursor", "is not one of this cluster: expected the `cursor` of a batch, unchanged")
         })?;
         if self.read_list(rows::incarnation).await? != Some(cursor.origin.incarnation)
@@ -88,6 +87,23 @@ impl ChangeFeed {
         }
         cursor.follow_splits(&self.customers.system.topology().slots);
         Ok(cursor)
+    }
+
+    /// Whether a stored cursor was made before this cluster's restore.
+    pub(super) async fn is_from_before_restore(&self, text: &str) -> Result<bool, ClusterError> {
+        let incarnation = self.read_list(rows::incarnation).await?;
+        let is_own = self.unseal(text)?.is_some_and(|cursor| Some(cursor.origin.incarnation) == incarnation);
+        Ok(!is_own && !text.is_empty())
+    }
+
+    /// Returns `None` unless the text was encrypted with this cluster's key.
+    fn unseal(&self, text: &str) -> Result<Option<FeedCursor>, ClusterError> {
+        let (cipher, _) = self.cursor_keys()?;
+        Ok(BASE64_URL_SAFE_NO_PAD.decode(text.trim()).ok().and_then(|mut bytes| {
+            let (sealed, nonce) = bytes.split_last_chunk_mut()?;
+            rows::decode_cursor(cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), sealed).ok()?)
+                .ok()
+        }))
     }
 
     fn cursor_keys(&self) -> Result<(LessSafeKey, hmac::Key), ClusterError> {

@@ -91,8 +91,11 @@ impl ChangeFeed {
             if query.recovery != self.recovery() {
                 return Err(ClusterError::unavailable("a shard has just been restored or rebuilt").into());
             }
-            if query.mode() == FeedMode::Open {
-                let position = self.turn_on(served.as_deref()).await?;
+            if matches!(query.mode(), FeedMode::Open | FeedMode::OpenAtStart) {
+                let mut position = self.turn_on(served.as_deref()).await?;
+                if query.mode() == FeedMode::OpenAtStart {
+                    position = self.read_rows(served.as_deref(), feed::start).await?;
+                }
                 return Ok(FeedPage {
                     cursor: rows::encode_partition(&PartitionCursor { position, ..cursor }),
                     ..Default::default()

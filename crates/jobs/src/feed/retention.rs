@@ -36,6 +36,10 @@ impl ChangeFeed {
     pub(super) async fn keep_trimming(self) {
         loop {
             sleep(TRIM_EVERY).await;
+            // A restore turns the feed on before it brings the consumers.
+            if self.customers.system.is_being_restored() {
+                continue;
+            }
             let mut partitions: Vec<_> = self.customers.led().into_iter().map(Some).collect();
             partitions.extend(self.list.term().map(|_| None));
             for served in partitions {

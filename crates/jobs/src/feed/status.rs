@@ -12,6 +12,7 @@ use jiff::SignedDuration;
 use tokio::time::sleep;
 
 use super::consumers::EXPORT;
+use super::failures::WebhookState;
 use super::partition::query;
 use super::{ChangeFeed, FeedLeaderState};
 use crate::lock;
@@ -35,8 +36,9 @@ impl ChangeFeed {
 
     pub(super) async fn status(&self, record: ConsumerRecord) -> pb::Consumer {
         let measured = self.measure(&record).await;
-        let ConsumerSettings { name, provider, types, retention_seconds } = record.settings;
-        let failure = lock(&self.progress.errors).get(&name).and_then(|errors| errors.values().next().cloned());
+        let ConsumerSettings { name, provider, types, retention_seconds, key } = record.settings;
+        let webhook = self.webhook_state(&name);
+        let failure = webhook.error(&name);
         let lag_seconds = measured.as_ref().map_or(0, |(lag, _)| *lag);
         let (state, error) = match measured {
             _ if name == EXPORT => ("untracked", None),
@@ -54,6 +56,8 @@ impl ChangeFeed {
             state: state.to_owned(),
             lag_seconds,
             error: error.unwrap_or_default(),
+            key: key.unwrap_or_default(),
+            failing_change_ids: webhook.failing_ids(),
         }
     }
 
@@ -82,23 +86,26 @@ impl ChangeFeed {
 }
 
 impl FeedLeaderState {
-    /// The consumers that have lost changes, or are halfway to that.
+    /// The consumers that have lost changes, are halfway to that, or are held up by a change that they refuse.
     pub fn problems(&self) -> Vec<String> {
-        lock(&self.statuses).iter().filter(|status| is_at_risk(status)).map(describe_problem).collect()
+        lock(&self.statuses).iter().filter(|status| self.is_at_risk(status)).map(describe_problem).collect()
     }
 
     /// The other consumers that are slow or failing.
     pub fn warnings(&self) -> Vec<String> {
         lock(&self.statuses)
             .iter()
-            .filter(|status| !is_at_risk(status) && ["behind", FAILING].contains(&status.state.as_str()))
+            .filter(|status| !self.is_at_risk(status) && ["behind", FAILING].contains(&status.state.as_str()))
             .map(describe_problem)
             .collect()
     }
-}
 
-fn is_at_risk(status: &pb::Consumer) -> bool {
-    status.state == INTERRUPTED || status.lag_seconds > u64::from(status.retention_seconds / 2)
+    fn is_at_risk(&self, status: &pb::Consumer) -> bool {
+        status.state == INTERRUPTED
+            || status.lag_seconds > u64::from(status.retention_seconds / 2)
+            || (status.state == FAILING
+                && lock(&self.webhooks).get(&status.name).is_some_and(WebhookState::has_refusal))
+    }
 }
 
 fn describe_problem(pb::Consumer { name, state, lag_seconds, error, .. }: &pb::Consumer) -> String {

@@ -1,7 +1,7 @@
 //! Sends the changes of consumers that have a provider, on the leader of the suppression list.
 //!
-//! Each partition has one request in flight, which keeps a customer's changes in order. No change is skipped. After a
-//! failure the page is read again, so a retry does not send what has been erased meanwhile.
+//! Each partition has one request in flight, which keeps a customer's changes in order. Only an operator skips a
+//! change. After a failure the page is read again, so a retry does not send what has been erased meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -10,7 +10,6 @@ use std::time::Duration;
 use baton_delivery::providers::standalone_delivery;
 use baton_model::feed::{FeedCursor, FeedCursorError};
 use baton_model::ids::SendId;
-use baton_model::redaction::redacted;
 use baton_ports::channel::{DeliveryAttempt, FeedNotice, ProviderOutcome, RenderedMessage};
 use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerSettings};
@@ -20,11 +19,13 @@ use baton_worker::job_runner::{Job, JobRunner, JobScope};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::ChangeFeed;
+use super::failures::{ChangeIdentity, FailingChange, WebhookFailure, WebhookState};
 use super::reading::READ_PAUSE;
 use crate::lock;
+use crate::sender::ChangeSender;
 
 /// How often consumers are looked for, and cursors stored. A new leader repeats what was sent since then.
 const SAVE_EVERY: Duration = Duration::from_millis(500);
@@ -105,6 +106,12 @@ struct WebhookSender {
     settings: ConsumerSettings,
 }
 
+/// How far the changes of a page have been sent.
+struct PageProgress {
+    sender: ChangeSender,
+    accepted: BTreeSet<ChangeIdentity>,
+}
+
 impl WebhookSender {
     async fn run(self) {
         let mut interruption_reported = false;
@@ -117,7 +124,8 @@ impl WebhookSender {
                 let reason = if interruption == FeedCursorError::Expired { "expired" } else { "restored" };
                 let data =
                     json!({"consumer": self.settings.name, "reason": reason, "detail": interruption.to_string()});
-                interruption_reported = self.post("feed.interrupted", crate::random().into(), &data).await.is_ok();
+                let sent = self.post(&self.sender(), "feed.interrupted", crate::random().into(), &data).await;
+                interruption_reported = sent.is_ok();
                 pause = if interruption_reported { SAVE_EVERY } else { RETRY_MAX.min(pause * 2) };
             } else {
                 pause = SAVE_EVERY;
@@ -166,10 +174,13 @@ impl WebhookSender {
         cursor: &Mutex<FeedCursor>,
         query: &FeedQuery,
     ) -> Result<(), RpcError> {
-        let mut accepted = BTreeSet::new();
+        // A page has the new changes and then continues the snapshot. Both parts can grow between two reads.
+        let mut live = self.progress();
+        let mut snapshot = self.progress();
         let mut retry = READ_PAUSE;
         loop {
             let position = lock(cursor).partitions[index].clone();
+            let snapshot_after = position.snapshot_after.clone();
             let (next, page) = match self.feed.read_partition(position, FeedQuery { wait: true, ..query.clone() }).await
             {
                 Ok(read) => read,
@@ -179,17 +190,24 @@ impl WebhookSender {
                     continue;
                 }
             };
-            let sent = self.send(&page.changes, &mut accepted).await;
-            self.set_error(index, sent.as_ref().err().map(|outcome| redacted(outcome.reason())));
-            if let Err(outcome) = sent {
+            let (new, state) = page.changes.split_at(page.changes.partition_point(|change| !change.snapshot));
+            let sent = async {
+                self.send(&mut live, new).await?;
+                self.send(&mut snapshot, state).await
+            };
+            if let Err(failure) = sent.await {
                 retry = RETRY_MAX.min(retry * 2);
-                let requested =
-                    if let ProviderOutcome::RetryLater { after: Some(after), .. } = outcome { after } else { retry };
-                sleep(requested.clamp(retry, REQUESTED_PAUSE_MAX)).await;
+                self.wait_after(index, failure, retry).await;
                 continue;
             }
+            live = self.progress();
+            // New changes can fill a page, which says nothing about a failure in the snapshot.
+            let is_snapshot_pending = snapshot_after.is_some() && next.snapshot_after == snapshot_after;
+            if !is_snapshot_pending {
+                snapshot = self.progress();
+            }
+            self.state(|state| state.clear_failure(index, is_snapshot_pending));
             lock(cursor).partitions[index] = next;
-            accepted.clear();
             retry = READ_PAUSE;
             if page.is_at_end {
                 sleep(READ_PAUSE).await;
@@ -197,63 +215,87 @@ impl WebhookSender {
         }
     }
 
-    /// Sends the changes whose ids are not among the `accepted` ones, and adds them there.
-    async fn send(&self, changes: &[pb::Change], accepted: &mut BTreeSet<String>) -> Result<(), ProviderOutcome> {
-        let mut requests: Vec<(Vec<String>, Vec<Value>)> = Vec::new();
-        let mut room = 0;
-        for change in changes.iter().filter(|change| !accepted.contains(&change.id)) {
-            let json = baton_wire::json::from_pb(change);
-            let bytes = json.to_string().len();
-            if let Some((ids, all)) = requests.last_mut().filter(|_| bytes <= room) {
-                ids.push(change.id.clone());
-                all.push(json);
-            } else {
-                requests.push((vec![change.id.clone()], vec![json]));
-                room = REQUEST_BYTES;
+    /// Sends the changes that are neither skipped nor accepted.
+    async fn send(&self, progress: &mut PageProgress, changes: &[pb::Change]) -> Result<(), WebhookFailure> {
+        let PageProgress { sender, accepted } = progress;
+        let skipped = self.state(|state| state.skipped.clone());
+        let is_pending = |change: &&pb::Change| {
+            let identity = ChangeIdentity::of(change);
+            !accepted.contains(&identity) && !skipped.contains_key(&identity)
+        };
+        let pending: Vec<_> = changes.iter().filter(is_pending).collect();
+        let changes: Vec<_> = pending.iter().map(|change| baton_wire::json::from_pb(*change)).collect();
+        let mut start = 0;
+        while start < changes.len() {
+            let size = sender.next_size(fitting(&changes[start..]));
+            let data = json!({"consumer": self.settings.name, "changes": changes[start..start + size]});
+            let id = xxhash_rust::xxh3::xxh3_128(data.to_string().as_bytes());
+            match self.post(sender, "feed.changes", id, &data).await {
+                Ok(()) => {
+                    sender.advance();
+                    accepted.extend(pending[start..start + size].iter().map(|change| ChangeIdentity::of(change)));
+                    start += size;
+                }
+                Err(ProviderOutcome::FailedPermanently { .. }) if sender.narrow(size) => {}
+                Err(outcome @ ProviderOutcome::NotAttempted { .. }) => {
+                    return Err(WebhookFailure { outcome, change: None });
+                }
+                // Many receivers respond with 500 to a change that they cannot store, so each retry is halved too.
+                Err(outcome) => {
+                    let change = (!sender.narrow(size)).then(|| FailingChange::new(pending[start]));
+                    return Err(WebhookFailure { outcome, change });
+                }
             }
-            room = room.saturating_sub(bytes);
-        }
-        for (ids, changes) in requests {
-            let data = json!({"consumer": self.settings.name, "changes": changes});
-            self.post("feed.changes", xxhash_rust::xxh3::xxh3_128(data.to_string().as_bytes()), &data).await?;
-            accepted.extend(ids);
         }
         Ok(())
     }
 
-    async fn post(&self, kind: &'static str, id: u128, data: &Value) -> Result<(), ProviderOutcome> {
-        let providers = &self.feed.providers;
-        let provider = self.settings.provider.clone().unwrap_or_default();
+    /// Shows a failure, and waits until the retry is due or the change is skipped.
+    async fn wait_after(&self, partition: usize, failure: WebhookFailure, retry: Duration) {
+        let requested = if let ProviderOutcome::RetryLater { after, .. } = failure.outcome { after } else { None };
+        let due = Instant::now() + requested.unwrap_or(retry).clamp(retry, REQUESTED_PAUSE_MAX);
+        self.state(|state| state.record_failure(partition, failure));
+        while Instant::now() < due && self.state(|state| state.is_failing(partition)) {
+            sleep(READ_PAUSE).await;
+        }
+    }
+
+    async fn post(
+        &self,
+        sender: &ChangeSender,
+        kind: &'static str,
+        id: u128,
+        data: &Value,
+    ) -> Result<(), ProviderOutcome> {
         let not_asked = |reason| ProviderOutcome::NotAttempted { reason, after: None };
-        self.feed.check_provider(&provider).map_err(|reason| not_asked(format!("provider {reason}")))?;
-        let route = crate::background_route(provider);
-        let mut slot = providers
-            .courier
-            .admit(&route, 1, RETRY_MAX)
-            .await
-            .pop()
-            .ok_or_else(|| not_asked(providers.courier.admission_blocker(&route).reason))?;
-        slot.pace(Duration::ZERO).await;
+        self.feed.check_provider(self.provider()).map_err(|reason| not_asked(format!("provider {reason}")))?;
+        let mut slot = sender.admit(RETRY_MAX).await.map_err(not_asked)?;
         let message = RenderedMessage::Feed(FeedNotice { kind, data_json: data.to_string() });
-        match slot
-            .deliver(DeliveryAttempt { send_id: SendId(id), ..standalone_delivery(message, &*providers.clock) })
-            .await
-            .outcome
-        {
+        let attempt = standalone_delivery(message, &*self.feed.providers.clock);
+        match slot.deliver(DeliveryAttempt { send_id: SendId(id), ..attempt }).await.outcome {
             ProviderOutcome::Accepted { .. } => Ok(()),
             other => Err(other),
         }
     }
 
-    fn set_error(&self, partition: usize, error: Option<String>) {
-        let mut all = lock(&self.feed.progress.errors);
-        let errors = all.entry(self.settings.name.clone()).or_default();
-        errors.remove(&partition);
-        errors.extend(error.map(|error| (partition, error)));
+    fn provider(&self) -> &str {
+        self.settings.provider.as_deref().unwrap_or_default()
+    }
+
+    fn sender(&self) -> ChangeSender {
+        ChangeSender::new(&self.feed.providers.courier, self.provider().to_owned())
+    }
+
+    fn progress(&self) -> PageProgress {
+        PageProgress { sender: self.sender(), accepted: BTreeSet::new() }
+    }
+
+    fn state<T>(&self, access: impl FnOnce(&mut WebhookState) -> T) -> T {
+        access(lock(&self.feed.progress.webhooks).entry(self.settings.name.clone()).or_default())
     }
 
     fn clear_errors(&self) {
-        lock(&self.feed.progress.errors).remove(&self.settings.name);
+        lock(&self.feed.progress.webhooks).remove(&self.settings.name);
     }
 }
 
@@ -261,4 +303,14 @@ impl Drop for WebhookSender {
     fn drop(&mut self) {
         self.clear_errors();
     }
+}
+
+/// How many of the first changes fit into a request, which is at least one.
+fn fitting(changes: &[Value]) -> usize {
+    let mut bytes = 0;
+    let fits = |change: &&Value| {
+        bytes += change.to_string().len();
+        bytes <= REQUEST_BYTES
+    };
+    changes.iter().take_while(fits).count().max(1)
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use baton_delivery::providers::standalone_delivery;
 use baton_model::erasure::ErasureId;
 use baton_model::kill_switch::KillSwitchScope;
-use baton_model::queue::DeliveryRoute;
 use baton_model::redaction::redacted;
 use baton_model::sync::{ExternalList, MemberRequest, MemberResponse};
 use baton_model::text_id::CustomerId;
@@ -22,6 +21,7 @@ use super::members::keys_of;
 use super::pass::SyncPass;
 use super::plan::{AttemptKind, ChangeQueue, ListAction, MemberChange, QUEUE_MAX};
 use super::{SyncRunner, error_text};
+use crate::sender::ChangeSender;
 
 /// For how long a pass sends from one queue, so that a large upload does not delay new removals.
 const SENDING_MAX: Duration = Duration::from_secs(30);
@@ -158,13 +158,14 @@ impl SyncPass<'_> {
     async fn send_in_parts(
         &mut self,
         queue: ChangeQueue,
-        batch: &mut [MemberChange],
+        mut pending: &mut [MemberChange],
         end: Instant,
     ) -> Result<bool, String> {
         let mut has_accepted = false;
-        let mut parts = vec![batch];
-        while let Some(part) = parts.pop().filter(|_| Instant::now() < end && !self.is_backing_off(queue)) {
-            match self.send(part).await? {
+        let mut sender = ChangeSender::new(&self.service.providers.courier, self.target().provider.clone());
+        while !pending.is_empty() && Instant::now() < end && !self.is_backing_off(queue) {
+            let size = sender.next_size(pending.len());
+            match self.send(&sender, &mut pending[..size]).await? {
                 None => {}
                 Some(ProviderOutcome::Accepted { .. }) => {
                     has_accepted = true;
@@ -174,34 +175,31 @@ impl SyncPass<'_> {
                 }
                 Some(ProviderOutcome::Throttled { after, .. }) if Instant::now() + after < end => {
                     sleep(after).await;
-                    parts.push(part);
+                    continue;
                 }
                 Some(ProviderOutcome::FailedPermanently { reason }) => {
                     self.service.progress.update(self.target(), |report| report.refusal = Some(redacted(&reason)));
-                    if part.len() > 1 {
-                        let (first, second) = part.split_at_mut(part.len() / 2);
-                        parts.extend([second, first]);
-                    } else {
-                        self.memory.back_offs.entry(queue).or_default().count_refusal(queue);
+                    if sender.narrow(size) {
+                        continue;
                     }
+                    self.memory.back_offs.entry(queue).or_default().count_refusal(queue);
                 }
                 Some(outcome) => return Err(redacted(outcome.reason())),
             }
+            sender.advance();
+            pending = &mut pending[size..];
         }
         Ok(has_accepted)
     }
 
     /// Makes one request; `None` if none of these members needs it any more.
-    async fn send(&mut self, changes: &mut [MemberChange]) -> Result<Option<ProviderOutcome>, String> {
+    async fn send(
+        &mut self,
+        sender: &ChangeSender,
+        changes: &mut [MemberChange],
+    ) -> Result<Option<ProviderOutcome>, String> {
         let SyncRunner { providers, system, .. } = self.service;
-        let route = crate::background_route(self.target().provider.clone());
-        let mut slot = providers
-            .courier
-            .admit(&route, 1, SENDING_MAX)
-            .await
-            .pop()
-            .ok_or_else(|| self.unavailable_reason(&route))?;
-        slot.pace(Duration::ZERO).await;
+        let mut slot = sender.admit(SENDING_MAX).await.map_err(|blocker| self.unavailable_reason(blocker))?;
         let is_removal = changes.iter().all(|change| change.customer.is_none());
         let mut current = if is_removal { BTreeMap::new() } else { self.current_fields(changes).await? };
         let now = system.now();
@@ -356,11 +354,11 @@ impl SyncPass<'_> {
 
     /// Explains why the provider accepts no request. For a failing provider, its last response is more useful than the
     /// fact that it is paused.
-    fn unavailable_reason(&self, route: &DeliveryRoute) -> String {
+    fn unavailable_reason(&self, blocker: String) -> String {
         let earlier = self.service.progress.update(self.target(), |report| report.error.clone());
         let courier = &self.service.providers.courier;
         let is_failing = courier.open_circuits().contains(&self.target().provider.as_str());
-        earlier.filter(|_| is_failing).unwrap_or_else(|| courier.admission_blocker(route).reason)
+        earlier.filter(|_| is_failing).unwrap_or(blocker)
     }
 }
 

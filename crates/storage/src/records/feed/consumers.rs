@@ -2,21 +2,24 @@
 //! their cursors.
 //!
 //! Keys: kind 0x74 and the consumer's name. Kind 0x73 alone for the cluster's *incarnation*, a random number that no
-//! backup contains. Values: layout version 1.
+//! backup contains. Values: layout version 1. Version 2 of a consumer adds its API key.
 
 use std::ops::Range;
 
 use baton_model::feed::{FeedCursor, FeedOrigin, PartitionCursor};
 use baton_model::ids::Slot;
-use baton_ports::record_store::Records;
+use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
 use crate::records::ReadRowError;
-use crate::records::cluster::{VERSION, read_all, read_singleton, write};
+use crate::records::cluster::{VERSION, read_singleton, write};
 use crate::records::key::{self, RowKind};
 use crate::records::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
+
+/// The layout version of a consumer that is tied to an API key.
+const WITH_KEY: u8 = 2;
 
 /// A registered consumer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,10 +43,12 @@ pub struct ConsumerSettings {
     pub types: Vec<String>,
     /// How long entries are kept for the consumer.
     pub retention_seconds: u32,
+    /// The name of the only API key that may acknowledge its changes.
+    pub key: Option<String>,
 }
 
 layout_struct!(ConsumerRecord { settings, cursor, expires_at });
-layout_struct!(ConsumerSettings { name, provider, types, retention_seconds });
+layout_struct!(ConsumerSettings { name, provider, types, retention_seconds } without { key });
 layout_struct!(FeedCursor { origin, partitions });
 layout_struct!(FeedOrigin { incarnation, recovery, generation });
 layout_struct!(PartitionCursor { slots, position, snapshot_after });
@@ -69,13 +74,34 @@ impl crate::records::tests::generator::Generate for Range<Slot> {
 
 /// Reads all consumers, sorted by name.
 pub fn consumers(records: &dyn Records) -> Result<Vec<ConsumerRecord>, ReadRowError> {
-    read_all(records, RowKind::FeedConsumer, "feed consumer")
+    let rows = records.range(KeyRange::prefix(key::prefix(RowKind::FeedConsumer)));
+    rows.map(|row| {
+        let row = row?;
+        decode_consumer(&row.value).map_err(|cause| ReadRowError::row("feed consumer", &row.key, cause))
+    })
+    .collect()
 }
 
 /// Returns the write that stores a consumer, or deletes it if `record` is `None`.
 pub fn consumer_write(name: &str, record: Option<&ConsumerRecord>) -> RowWrite {
     let key = [&key::prefix(RowKind::FeedConsumer), name.as_bytes()].concat().into();
-    RowWrite { key, value: record.map(|record| encode_row(VERSION, record)) }
+    RowWrite { key, value: record.map(encode_consumer) }
+}
+
+fn encode_consumer(record: &ConsumerRecord) -> Bytes {
+    match &record.settings.key {
+        Some(key) => encode_row(WITH_KEY, &(record.clone(), key.clone())),
+        None => encode_row(VERSION, record),
+    }
+}
+
+fn decode_consumer(value: &[u8]) -> Result<ConsumerRecord, MalformedDataError> {
+    if value.first() != Some(&WITH_KEY) {
+        return decode_row(VERSION, value);
+    }
+    let (mut record, key): (ConsumerRecord, String) = decode_row(WITH_KEY, value)?;
+    record.settings.key = Some(key);
+    Ok(record)
 }
 
 /// Reads the cluster's [incarnation](FeedOrigin::incarnation), which exists once the feed has had a reader.
