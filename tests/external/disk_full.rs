@@ -133,10 +133,16 @@ async fn fill_at_once(node: &mut NodeProcess, disk: &SmallDisk, client: &mut Cli
         client.send(node).await;
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let is_running = !node.has_exited();
-    if is_running {
-        expect_disk_full(node).await;
-    }
+    // The node measures its disk only now and then, and may just have freed some of it.
+    eventually("the node reports the full disk, or has exited", async || {
+        filler.grow(DISK_MIB);
+        let is_reported =
+            get(node.http(), "/readyz").await.is_ok_and(|it| it.status == 503 && it.body.contains("disk_full"));
+        (is_reported || node.has_exited()).then_some(())
+    })
+    .await;
+    let liveness = get(node.http(), "/livez").await;
+    assert!(liveness.is_ok_and(|it| it.status == 200) || node.has_exited());
     drop(filler);
     tokio::time::sleep(RECOVERY_MAX).await;
     let is_well = get(node.http(), "/readyz").await.is_ok_and(|answer| answer.status == 200);

@@ -13,7 +13,12 @@ const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Calls `check` until it returns `Some`. On a timeout, panics with `what`.
-pub async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
+pub async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Option<T>) -> T {
+    eventually_within(WAIT_MAX, what, check).await
+}
+
+/// The same with another timeout, for a condition that takes many steps of the cluster.
+pub async fn eventually_within<T>(wait_max: Duration, what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
     let looking = async {
         loop {
             let began = Instant::now();
@@ -23,8 +28,8 @@ pub async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>
             tokio::time::sleep((3 * began.elapsed()).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         }
     };
-    let seen = tokio::time::timeout(WAIT_MAX, looking).await;
-    seen.unwrap_or_else(|_| panic!("not within {WAIT_MAX:?}: {what}"))
+    let seen = tokio::time::timeout(wait_max, looking).await;
+    seen.unwrap_or_else(|_| panic!("not within {wait_max:?}: {what}"))
 }
 
 /// The clock of this machine, which the nodes have too.

@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
+use std::time::Duration;
 
 use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use flate2::read::GzDecoder;
 use serde_json::Value;
 use tests::binary::baton;
 use tests::caller::TestCaller;
-use tests::waiting::eventually;
+use tests::waiting::{eventually, eventually_within};
 use tokio::time::{Instant, sleep};
 
 use super::campaign::RECIPIENTS;
@@ -18,6 +19,9 @@ use super::providers::CampaignProviders;
 use super::verdict::FaultPeriods;
 use super::{FAULT, observe};
 use crate::fixture::{ClusterFixture, READY_MAX};
+
+/// How long it may take to copy every shard twice, under load and on a busy machine.
+const GROWTH_MAX: Duration = Duration::from_mins(2);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_message_is_lost_or_doubled_while_shards_are_split_under_load() {
@@ -58,7 +62,7 @@ async fn grow(fixture: &mut ClusterFixture, providers: &CampaignProviders, spann
         fixture.cluster.node_mut(node).start().unwrap();
     }
     fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
-    eventually("every shard has three replicas", async || {
+    eventually_within(GROWTH_MAX, "every shard has three replicas", async || {
         let plan: Value = operator.try_run("cluster plan -o json").await.ok()?.parse().unwrap();
         operator.try_run(&format!("cluster apply-plan --version {} --wait", plan["version"])).await.ok()?;
         // Health cannot show this, because it also reports the ad platform, which fails on purpose.

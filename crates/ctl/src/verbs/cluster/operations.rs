@@ -7,7 +7,7 @@ use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, HumanDuration};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::wait::WaitArgs;
 use crate::verbs::by::by;
@@ -15,6 +15,9 @@ use crate::{CliError, CliExit, ClusterConnection, CommandOutput, table};
 
 /// How often the watched operations are fetched.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How long a watch outlasts a cluster that has become unavailable. Its operations continue after an election.
+const UNAVAILABLE_MAX: Duration = Duration::from_mins(1);
 
 pub(super) async fn list(connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
     let operations = fetch_operations(connection).await?;
@@ -33,8 +36,18 @@ impl ClusterWatchArgs {
     /// Polls until the operations finish, and returns the last table. On a terminal, redraws the table after each poll.
     pub(super) async fn run(mut self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let mut drawn = 0;
+        let mut seen_at: Option<Instant> = None;
         loop {
-            let mut seen = fetch_operations(connection).await?;
+            let mut seen = match fetch_operations(connection).await {
+                Err(CliError { exit: CliExit::Unavailable, .. })
+                    if seen_at.is_some_and(|at| at.elapsed() < UNAVAILABLE_MAX) =>
+                {
+                    tokio::time::sleep(POLL_INTERVAL).await;
+                    continue;
+                }
+                seen => seen?,
+            };
+            seen_at = Some(Instant::now());
             if self.operations.is_empty() {
                 let open = seen.operations.iter().filter(|operation| !is_finished(operation));
                 self.operations = open.map(|operation| operation.id).collect();
