@@ -358,20 +358,32 @@ async fn later_runs_add_only_the_state_that_has_changed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_after_a_restore_lists_earlier_erasures_and_tells_two_restores_apart() {
     let (node, caller, old) = start("").await;
+    caller.apply(JOURNEY).await;
     send(&node, "ada", "1").await;
     send(&node, "ben", "1").await;
-    old.run(&node, 0).await;
-    caller.run("customer erase ben --reason asked").await;
     let backup = NodeProcess::directory();
     caller.run(&format!("backup {}", backup.path().display())).await;
+    send(&node, "cleo", "1").await;
+    old.run(&node, 0).await;
+    caller.run("customer erase ben --reason asked").await;
+    caller.run(&format!("backup {} --supplement", backup.path().display())).await;
     let restore = async || {
         let (node, caller, _) = start("").await;
         caller.run(&format!("restore {}", backup.path().display())).await;
         (node, caller)
     };
-    let (_first, caller) = restore().await;
+    let (first, caller) = restore().await;
     let new = Export::new();
     caller.run(&format!("{} --previous {}", new.arguments().join(" "), old.0.path().display())).await;
     assert_eq!(new.rows("changes", "customer_id kind"), ["ben erased"]);
     assert!(new.run(&restore().await.0, 3).await.to_string().contains("from before a restore"));
+
+    // Only the earlier location has Cleo's rows, and a run without the option remembers it.
+    caller.run("customer erase cleo --reason asked").await;
+    new.run(&first, 0).await;
+    assert!(new.rows("changes", "customer_id kind").contains(&"cleo erased".to_owned()));
+    drop(old);
+    assert!(new.run(&first, 6).await["gaps"]["unread_locations"].is_array());
+    caller.run(&format!("{} --forget-previous", new.arguments().join(" "))).await;
+    new.run(&first, 0).await;
 }

@@ -13,7 +13,7 @@ mod previous_positions;
 
 use std::collections::BTreeMap;
 
-use baton_backup::{StoreAddress, StoreDirectory};
+use baton_backup::{S3Config, StoreAddress, StoreDirectory};
 use baton_client::Node;
 use baton_model::plural::counted;
 use baton_wire::limits::PAGE_SIZE_MAX;
@@ -45,8 +45,13 @@ pub struct ExportArgs {
     #[arg(long, value_name = "MIB", default_value = "64", value_parser = clap::value_parser!(u16).range(1..=1024))]
     part_mib: u16,
     /// Location that was used before a restore; its customers who have since been erased are listed in `changes`
+    ///
+    /// Later runs remember it.
     #[arg(long, value_name = "LOCATION")]
     previous: Option<StoreAddress>,
+    /// Forget the locations that were given with --previous, once your tables no longer have their rows
+    #[arg(long)]
+    forget_previous: bool,
     #[command(flatten)]
     server: S3Args,
 }
@@ -83,13 +88,13 @@ impl ExportArgs {
         };
         // The first shards of an interrupted pass were read before this run began, so another pass follows.
         run.finish_pass(&mut checkpoint, &mut files, None).await?;
-        if let Some(previous) = &self.previous {
-            run.add_erasures(
-                &mut checkpoint,
-                &mut files,
-                &ExportDestination::new(StoreDirectory::open(previous, &self.server.to_config(process_env)).await?),
-            )
-            .await?;
+        let server = self.server.to_config(process_env);
+        self.remember_previous(&mut checkpoint, &server).await?;
+        for location in checkpoint.previous_locations.clone() {
+            match open_previous(&location, &server).await {
+                Ok((previous, newest)) => run.add_erasures(&mut checkpoint, &mut files, &previous, &newest).await?,
+                Err(_) => checkpoint.gaps.unread_locations.push(location),
+            }
         }
         checkpoint.feed = feed;
         if checkpoint.is_large() && changed.as_ref().is_some_and(ChangedCustomers::is_empty) {
@@ -104,6 +109,22 @@ impl ExportArgs {
         }
         run.bar.finish_and_clear();
         Ok(self.build_output(&files.row_counts, &checkpoint))
+    }
+
+    /// Adds `--previous` to the locations from before a restore, with those that it remembers itself.
+    async fn remember_previous(&self, checkpoint: &mut ExportCheckpoint, server: &S3Config) -> Result<(), CliError> {
+        checkpoint.gaps.unread_locations.clear();
+        if self.forget_previous {
+            checkpoint.previous_locations.clear();
+        }
+        if let Some(address) = &self.previous {
+            let location = address.clone().absolute().to_string();
+            let (_, newest) = open_previous(&location, server).await?;
+            if checkpoint.previous_locations.insert(location) && !self.forget_previous {
+                checkpoint.previous_locations.extend(newest.previous_locations);
+            }
+        }
+        Ok(())
     }
 
     fn build_output(
@@ -135,7 +156,14 @@ impl ExportArgs {
                  a new location"
             ));
         }
-        let exit = if gaps.missed > 0 || !gaps.lost_files.is_empty() || gaps.may_lack_customers {
+        for location in &gaps.unread_locations {
+            lines.push(format!(
+                "warning: cannot read the earlier export in {location}, so `changes` may lack erasures of its \
+                 customers: bring it back, or add --forget-previous if your tables no longer have its rows"
+            ));
+        }
+        let lacks_files = !gaps.lost_files.is_empty() || !gaps.unread_locations.is_empty();
+        let exit = if gaps.missed > 0 || lacks_files || gaps.may_lack_customers {
             CliExit::Incomplete
         } else {
             CliExit::Success
@@ -234,11 +262,11 @@ impl ExportRun<'_> {
         checkpoint: &mut ExportCheckpoint,
         files: &mut DatasetFiles,
         previous: &ExportDestination,
+        newest: &ExportCheckpoint,
     ) -> Result<(), CliError> {
         if !self.has_feed {
             return Err(CliError::new(CliExit::Refused, "`--previous` needs data format 9", "upgrade all nodes first"));
         }
-        let newest = previous.newest().await?;
         for part in (newest.previous_pass.start..newest.current_pass.end).filter(|part| newest.needs(*part)) {
             let mut by_shard = BTreeMap::<_, BTreeMap<_, _>>::new();
             let unfinished = newest.open_shards.values().flatten();
@@ -267,6 +295,14 @@ impl ExportRun<'_> {
         checkpoint.begin_part();
         self.destination.commit(checkpoint, files.take()).await
     }
+}
+
+/// Opens an export from before a restore, and reads its newest checkpoint.
+async fn open_previous(location: &str, server: &S3Config) -> Result<(ExportDestination, ExportCheckpoint), CliError> {
+    let address = location.parse().map_err(|error| CliError::usage(format!("{error}"), "add --forget-previous"))?;
+    let previous = ExportDestination::new(StoreDirectory::open(&address, server).await?);
+    let newest = previous.newest().await?;
+    Ok((previous, newest))
 }
 
 async fn read_histories(

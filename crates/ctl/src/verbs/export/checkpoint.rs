@@ -1,7 +1,7 @@
 //! The progress of an export at the end of one *part*, a set of files that is committed together. A *pass* over all
 //! customers consists of parts. A checkpoint is stored as compressed JSON, whose checksum reveals damage.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufReader, BufWriter};
 use std::ops::Range;
 
@@ -55,6 +55,9 @@ pub(super) struct ExportCheckpoint {
     /// In layouts 1 and 2, where the pass continues in `next_shard`.
     #[serde(skip_serializing)]
     start: Option<CustomerPosition>,
+    /// The exports from before restores, whose erased customers each run lists.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) previous_locations: BTreeSet<String>,
     pub(super) gaps: ExportGaps,
     /// The customers that this part has finished.
     pub(super) positions: Vec<CustomerPosition>,
@@ -80,6 +83,9 @@ pub(super) struct ExportGaps {
     /// Files of an interrupted run that are missing or have another size.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) lost_files: Vec<String>,
+    /// Exports from before restores that this run could not read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) unread_locations: Vec<String>,
 }
 
 /// A shard and the fields of a [`pb::HistoryPosition`]. There is one for each customer, so it is stored without names.
