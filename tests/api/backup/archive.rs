@@ -193,6 +193,11 @@ async fn verify_reads_the_archive_beside_a_backup() {
     fs::remove_file(&files(&Path::new(&archive).join("base"), ".rows")[0]).unwrap();
     let (code, verified) = run(&node, &verify).await;
     assert_eq!((code, &verified["place"]), (7, &json!(archive)));
+
+    fs::write(Path::new(verified["results"][0]["place"].as_str().unwrap()).join("manifest.json"), "{").unwrap();
+    let (code, verified) = run(&node, &verify).await;
+    let damaged = [0, 1].map(|index| verified["results"][index]["damaged"].to_string());
+    assert!(code == 7 && damaged[0].contains("manifest.json") && damaged[1].contains(".rows"), "{verified}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -29,16 +29,29 @@ impl BackupVerifyArgs {
     pub(super) async fn run(&self, process_env: &ProcessEnv) -> Result<CommandOutput, CliError> {
         let location = StoreDirectory::open(&self.place, &self.server.to_config(process_env)).await?;
         let inventory = Inventory::read(location).await?;
+        let archive = inventory.current_archives().first().map(|head| &head.archive);
         let mut outputs = Vec::new();
-        if let Some(backup) = inventory.current_backups(|_| true)?.first() {
-            outputs.push(self.verify_backup(backup).await?);
+        let of_backup = async {
+            let Some(backup) = inventory.current_backups(|_| true)?.into_iter().next() else { return Ok(None) };
+            self.verify_backup(&backup).await.map(Some)
+        };
+        match of_backup.await {
+            // A damaged manifest says nothing about the archive beside it.
+            Err(CliError { exit: CliExit::Refused, message, .. }) if archive.is_some() => {
+                let value = json!({"place": self.place.to_string(), "bytes": 0, "damaged": [message]});
+                outputs.push(CommandOutput { exit: CliExit::Violations, ..CommandOutput::new(value, message) });
+            }
+            output => outputs.extend(output?),
         }
-        if let Some(head) = inventory.current_archives().first() {
-            outputs.push(super::archive::verify(&head.archive, &self.identity).await?);
+        if let Some(archive) = archive {
+            outputs.push(super::archive::verify(archive, &self.identity).await?);
         }
         let text = outputs.iter().map(|output| output.text.as_str()).collect::<Vec<_>>().join("\n");
+        let results = outputs.iter().map(|output| output.value.clone()).collect();
         let worst = outputs.into_iter().min_by_key(|output| output.exit == CliExit::Success);
-        Ok(CommandOutput { text, ..worst.ok_or_else(|| inventory.empty_error())? })
+        let mut output = CommandOutput { text, ..worst.ok_or_else(|| inventory.empty_error())? };
+        output.value["results"] = results;
+        Ok(output)
     }
 
     async fn verify_backup(&self, backup: &CompleteBackup) -> Result<CommandOutput, CliError> {
