@@ -118,6 +118,7 @@ const CASES: &[Case] = &[
         Box::pin(brokers::nats::an_archive_has_offsets_that_a_rehearsal_leaves_alone())
     }),
     ("an_old_nats_consumer_is_deleted_later", || Box::pin(brokers::nats::an_old_consumer_is_deleted_later())),
+    ("an_old_nats_consumer_outlasts_the_catch_up", || Box::pin(brokers::nats::an_old_consumer_outlasts_the_catch_up())),
     ("nats_limits_are_followed", || Box::pin(brokers::nats::a_limit_on_pending_messages_is_followed())),
     ("a_recreated_kafka_topic_is_noticed", || {
         Box::pin(brokers::offsets::a_recreated_topic_is_read_from_its_beginning(TestBrokerKind::Kafka))

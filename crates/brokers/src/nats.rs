@@ -141,7 +141,9 @@ impl NatsBroker {
             .map_err(|error| broker_error("cannot request messages", error))?;
 
         let mut partition = NatsPartition::new(client, stream.clone(), messages, spec.from, window, disconnects);
-        partition.background.spawn(predecessors.delete_when_abandoned(stream, spec));
+        if !spec.is_catching_up {
+            partition.background.spawn(predecessors.delete_when_abandoned(stream, spec));
+        }
         Ok(Box::new(partition))
     }
 }

@@ -66,6 +66,8 @@ pub struct ReaderSpec {
     pub epoch: Epoch,
     /// The cluster was restored from a backup, so the broker may still have a reader of the cluster that it replaces.
     pub is_restored: bool,
+    /// The restored cluster waits for its release, so the other cluster may only be paused, and still need its reader.
+    pub is_catching_up: bool,
     /// The topic.
     pub topic: String,
     /// Its partition.

@@ -115,6 +115,32 @@ pub(crate) async fn an_old_consumer_is_deleted_later() -> Result<String, Skipped
     Ok("once the old cluster has stopped".to_owned())
 }
 
+/// A restore that was meant as a test must leave the consumer of production alone, even while that is not reading.
+pub(crate) async fn an_old_consumer_outlasts_the_catch_up() -> Result<String, Skipped> {
+    let interest = stream::Config { retention: RetentionPolicy::Interest, ..stream::Config::default() };
+    let server = start_broker(TestBrokerKind::Nats, interest).await?;
+    let shop = BrokerFixture::start(1, &server.connection()).await;
+    let directory = tempfile::tempdir().unwrap();
+    let context = server.jetstream().await;
+    let consumers = async || context.get_stream("orders").await.unwrap().cached_info().state.consumer_count;
+    shop.publish_source(&server, "").await;
+    eventually("it reads", async || (consumers().await == 1).then_some(())).await;
+    shop.operator.run(&format!("backup {}", directory.path().display())).await;
+    drop(shop);
+    let restored = BrokerFixture::start(1, &server.connection()).await;
+    restored.operator.run("cluster kill-switch --everything --reason restored").await;
+    restored.operator.run(&format!("restore --by tests {}", directory.path().display())).await;
+    eventually("both have a consumer", async || (consumers().await == 2).then_some(())).await;
+    // After five idle seconds, a released cluster would delete it.
+    tokio::time::sleep(std::time::Duration::from_secs(8)).await;
+    assert_eq!(consumers().await, 2);
+    restored.operator.release().await;
+    eventually("the old consumer is gone", async || (consumers().await == 1).then_some(())).await;
+    server.produce(ada_records(0..1)).await;
+    restored.until("it still reads", |status| status.events == 1).await;
+    Ok("until the release".to_owned())
+}
+
 pub(crate) async fn a_limit_on_pending_messages_is_followed() -> Result<String, Skipped> {
     let server = BrokerProcess::start_nats("jetstream { limits { max_ack_pending: 5, max_request_batch: 20 } }")
         .await

@@ -9,7 +9,6 @@
 //!   not know of.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,16 +68,20 @@ impl PartitionReader {
     /// Reads until it is dropped.
     pub(super) async fn run(self) {
         loop {
-            let Err(problem) = self.read().await;
-            self.report_problem(Some(problem));
-            sleep(REOPEN_WAIT).await;
+            if let Err(problem) = self.read().await {
+                self.report_problem(Some(problem));
+                sleep(REOPEN_WAIT).await;
+            }
         }
     }
 
-    async fn read(&self) -> Result<Infallible, String> {
-        let mut open = self.open().await?;
+    /// Reads until a restored cluster is released, which the broker's reader must learn.
+    async fn read(&self) -> Result<(), String> {
+        let is_catching_up = || self.sources().customers.system.topology().catch_up().is_some();
+        let was_catching_up = is_catching_up();
+        let mut open = self.open(was_catching_up).await?;
         let opened = Instant::now();
-        loop {
+        while !was_catching_up || is_catching_up() {
             let fetched = open.partition.fetch().await.map_err(|error| error.0)?;
             if fetched.has_reconnected && self.is_recreated(&open.rows.progress, &self.extent().await?).await? {
                 return Err("the topic was recreated".to_owned());
@@ -97,9 +100,10 @@ impl PartitionReader {
                 self.report_problem(None);
             }
         }
+        self.store(&mut open).await
     }
 
-    async fn open(&self) -> Result<OpenPartition, String> {
+    async fn open(&self, is_catching_up: bool) -> Result<OpenPartition, String> {
         let TopicReader { broker, topic, .. } = &self.reading;
         let id = self.id.clone();
         let last_sweep = self.last_sweep();
@@ -134,6 +138,7 @@ impl PartitionReader {
             cluster: self.sources().short_cluster_id(),
             source: self.id.source.clone(),
             is_restored,
+            is_catching_up,
             epoch: self.epoch,
             topic: topic.name.clone(),
             partition: self.id.number,
