@@ -36,6 +36,7 @@ async fn a_plain_backup_is_restored_like_an_archive() {
     let offer = old.deliveries().pop().unwrap();
     let unsubscribe = text(&offer["message"]["text"]).trim().strip_prefix(PUBLIC_URL).unwrap();
     let backups = old.file("backups");
+    let mut output = String::new();
     for command in [
         "key create shop --role ingest",
         "key create leaked --role ingest",
@@ -47,8 +48,9 @@ async fn a_plain_backup_is_restored_like_an_archive() {
         "cluster settings --silent-days 700 --erase-days 3",
         &format!("backup {backups} --supplement"),
     ] {
-        admin(&old).run(command).await;
+        output += &admin(&old).run(command).await;
     }
+    assert_eq!(output.matches("was split after the newest backup").count(), 1, "{output}");
     let listed = old.json(&format!("backup list {backups}")).await;
     assert_eq!([0, 1].map(|index| &listed["backups"][index]["encrypted"]), [true; 2], "the split causes a backup");
 
@@ -101,4 +103,23 @@ async fn any_other_empty_cluster_serves_until_a_restore_begins() {
     assert!(new.refusal("cluster health").await.contains("waiting for its restore"));
     new.run(&restore).await;
     assert!(new.exists("ada").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_keeps_any_number_of_opt_outs_that_were_imported_first() {
+    let (old, backups) = super::node().await;
+    super::back_up(&old, &backups, &[]).await;
+    let new = CustomerFixture::configured(1, MONDAY, "").await;
+    let addresses: Vec<_> = (0..10_050).map(|number| format!("r{number}@example.com")).collect();
+    std::fs::write(new.file("bounces.csv"), format!("email\n{}", addresses.join("\n"))).unwrap();
+    new.run(&format!("suppression import {} --cause bounce", new.file("bounces.csv"))).await;
+    new.run(&format!("restore {}", backups.display())).await;
+
+    new.run(&format!("suppression export {}", new.file("list.csv"))).await;
+    let exported = std::fs::read_to_string(new.file("list.csv")).unwrap();
+    assert_eq!(exported.lines().filter(|line| line.contains("@example.com")).count(), addresses.len());
+    // Only an entry under the backup's secret is found by its address.
+    for address in addresses.iter().step_by(2_000) {
+        assert!(new.run(&format!("suppression list {address}")).await.contains(address));
+    }
 }

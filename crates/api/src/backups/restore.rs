@@ -14,7 +14,7 @@ use baton_model::catch_up::RestoreState;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
 use baton_model::kill_switch::KillSwitches;
-use baton_model::suppression::{self, SuppressionAction, SuppressionRecord, SuppressionStatement};
+use baton_model::suppression::{SuppressionAction, SuppressionEntry, SuppressionRecord, SuppressionStatement};
 use baton_model::text_id::KeyName;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
@@ -24,7 +24,7 @@ use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, 
 use baton_shard_protocol::gate::EpochGate;
 use baton_storage::chunk::RowChunk;
 use baton_storage::records::resharding::PieceShare;
-use baton_storage::records::suppression_list::{self, backed_up_rows};
+use baton_storage::records::suppression_list::{self, ListKey, SuppressionChange};
 use baton_storage::records::{
     LinkKey, ReadRowError, address_index_progress_write, event_name_rows, feed, gauge_coverage_write, has_customers,
     keyring_in, merges, offset_rows, restored_backup_id, restored_write, shard_rows, supplement, system_group_rows,
@@ -35,14 +35,11 @@ use jiff::SignedDuration;
 
 use super::{BackupPart, BackupPiece, BackupService, Stage};
 
-/// The opt-outs of an older backup that are written to the suppression list in one batch.
+/// The opt-outs that are written to the suppression list in one batch.
 const OPT_OUTS_AT_ONCE: usize = 2_000;
 
 /// How much the clocks of two shards may differ.
 pub(crate) const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
-
-/// The most rows that the suppression list may have before a restore.
-const REKEYED_MAX: usize = 10_000;
 
 impl BackupService {
     /// Writes one piece into a cluster without customers and documents. Repeating a piece changes nothing.
@@ -173,34 +170,24 @@ impl BackupService {
     }
 
     /// Moves the entries that were added before the restore, such as a STOP, to the keys that they have under the
-    /// backup's secret.
+    /// backup's secret. Each batch moves whole records, so a repeated call continues where this one was interrupted.
     async fn rekey_list(&self, hasher: ListHasher) -> Result<(), ClusterError> {
         self.list.catch_up().await?;
-        let read = self.list.read(|records, _| {
-            let rows = records.range(backed_up_rows()).take(REKEYED_MAX + 1).collect::<Result<Vec<_>, _>>()?;
-            Ok((rows, suppression_list::records(records, None).take(REKEYED_MAX).collect::<Result<Vec<_>, _>>()?))
-        });
-        let (rows, records) = read.await?;
-        if rows.len() > REKEYED_MAX {
-            return Err(ClusterError::refused(
-                "the suppression list already has too many entries: restore into a new cluster, and import the \
-                 entries afterwards",
-            ));
+        let mut after = None;
+        loop {
+            let page = self.list.read(move |records, _| {
+                suppression_list::records(records, after).take(OPT_OUTS_AT_ONCE).collect::<Result<Vec<_>, _>>()
+            });
+            let page = page.await?;
+            let Some((last, _)) = page.last() else { break };
+            after = Some(*last);
+            self.list.write(page.into_iter().flat_map(|(key, record)| rekeyed(key, record, &hasher)).collect()).await?;
         }
-        let mut changes: Vec<_> = rows.into_iter().map(|row| RowWrite { key: row.key, value: None }.into()).collect();
-        for (_, SuppressionRecord { address, entries, .. }) in records {
-            for (address, suppression::SuppressionEntry { cause, scope, is_active, at, id, by, detail, .. }) in
-                address.into_iter().cycle().zip(entries)
-            {
-                let action = if is_active {
-                    SuppressionAction::Suppress(cause, scope)
-                } else {
-                    SuppressionAction::Lift(vec![cause], Some(scope))
-                };
-                changes.push(hasher.change(SuppressionStatement { address, action, at: Some(at), id, by, detail }));
-            }
+        let deletions = self.list.read(|records, _| suppression_list::deletions_after_rekeying(records)).await?;
+        for some in deletions.chunks(OPT_OUTS_AT_ONCE) {
+            self.list.write(some.iter().cloned().map(Into::into).collect()).await?;
         }
-        Ok(self.list.write(changes).await.map(drop)?)
+        Ok(())
     }
 
     /// Writes a piece of the documents. Only the last piece counts as a publish, so no node reads the documents before
@@ -326,6 +313,24 @@ impl BackupService {
             Err(error) => Err(ClusterError::unavailable(error)),
         }
     }
+}
+
+/// Returns the changes that move a record of the suppression list to the key that `hasher` gives it.
+fn rekeyed(key: ListKey, record: SuppressionRecord, hasher: &ListHasher) -> Vec<SuppressionChange> {
+    let SuppressionRecord { address, entries, .. } = record;
+    if address.as_ref().is_some_and(|address| hasher.address(address.kind, &address.text) == key) {
+        return Vec::new();
+    }
+    let restate = |(address, SuppressionEntry { cause, scope, is_active, at, id, by, detail, .. })| {
+        let action = if is_active {
+            SuppressionAction::Suppress(cause, scope)
+        } else {
+            SuppressionAction::Lift(vec![cause], Some(scope))
+        };
+        hasher.change(SuppressionStatement { address, action, at: Some(at), id, by, detail })
+    };
+    let statements = address.into_iter().cycle().zip(entries).map(restate);
+    std::iter::once(suppression_list::record_deletion(key).into()).chain(statements).collect()
 }
 
 pub(super) fn already_published(version: DefinitionsVersion) -> ClusterError {

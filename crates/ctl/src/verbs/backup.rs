@@ -95,7 +95,11 @@ impl BackupArgs {
             Some(keep) => series::delete_older(&location, &taken.manifest, keep.get()).await?,
             None => Vec::new(),
         };
-        Ok(backup_output(&to, &taken, &deleted))
+        let mut output = backup_output(&to, &taken, &deleted);
+        if self.supplement {
+            output.text.insert_str(0, "a shard was split after the newest backup, so this is a whole backup\n");
+        }
+        Ok(output)
     }
 }
 

@@ -191,6 +191,25 @@ pub fn records(
     })
 }
 
+/// Returns the write that deletes the record of an address, which only moving it to another key may do.
+pub fn record_deletion(address: ListKey) -> RowWrite {
+    RowWrite { key: key_of(RowKind::Suppression, &[address]), value: None }
+}
+
+/// Returns the writes that delete what is left of an earlier secret once the records have their new keys: all other
+/// [`backed_up_rows`], except for the national numbers of those records.
+pub fn deletions_after_rekeying(records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError> {
+    let national_numbers = key::prefix(RowKind::NationalNumber);
+    let mut deletions = Vec::new();
+    for row in records.range(KeyRange::between(national_numbers.clone(), copied_write(Some(ShardId(0))).key)) {
+        let key = row?.key;
+        if !key.starts_with(&national_numbers) || record(records, last_hash(&key)?)?.is_none() {
+            deletions.push(RowWrite { key, value: None });
+        }
+    }
+    Ok(deletions)
+}
+
 /// Returns the hashes of the listed phone numbers whose national digits hash to `national`.
 pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<Vec<ListKey>, ReadRowError> {
     let rows = records.range(KeyRange::prefix(key_of(RowKind::NationalNumber, &[national])));
