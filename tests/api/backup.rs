@@ -9,6 +9,7 @@ mod choice;
 mod encryption;
 mod gate;
 mod keys;
+mod lost_time;
 mod send_ids;
 mod shard_count;
 

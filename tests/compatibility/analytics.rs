@@ -117,7 +117,7 @@ fn budgets_and_proposals_match_golden_bytes() {
     let proposal = pb::Proposal { number: 7, state: "open".to_owned(), base_version: 3, ..Default::default() };
     let details = pb::ProposalDetails { reason: "It pays".to_owned(), ..Default::default() };
     let rows = [
-        budgets::drawn_write(&*empty, &account, Money(70_000)).unwrap(),
+        budgets::drawn_write(&*empty, &account.journey, [(account.period.as_str(), Money(70_000))]).unwrap(),
         proposals::proposal_write(7, Some(encode(&proposal))),
         proposals::proposal_details_write(7, Some(encode(&details))),
     ];

@@ -16,8 +16,8 @@ use crate::{added, attempt_without_provider, stored, text};
 fn restore_and_its_catch_up_match_golden_bytes() {
     let at = |second| Timestamp::from_second(second).unwrap();
     let finish = Some(CatchUpFinish { at: at(4), drop_before: Some(at(2)) });
-    let restoration =
-        RestoreState { lineage: ClusterId(7), catch_up: Some(CatchUpPhase { backup_at: at(1), since: at(3), finish }) };
+    let catch_up = Some(CatchUpPhase { backup_at: at(1), since: at(3), finish });
+    let restoration = RestoreState { lineage: ClusterId(7), catch_up, failures: Vec::new() };
     let input =
         HistoryRow { input: HistoryInput::Overdue { send: RELEASED, drop: true }, ..attempt_without_provider() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
@@ -74,4 +74,14 @@ fn a_restore_source_with_continued_journeys_matches_golden_bytes() {
     assert_eq!(golden("restore-source-2.txt", &written), written);
     let directory = tempfile::tempdir().unwrap();
     assert_eq!(archive::restore_source(stored(&directory, "restore-source-2.txt").as_ref()).unwrap(), source);
+}
+
+#[test]
+fn a_restore_record_with_failures_matches_golden_bytes() {
+    let failures = [1, 2].map(|second| Timestamp::from_second(second).unwrap()).into();
+    let restoration = RestoreState { lineage: ClusterId(7), catch_up: None, failures };
+    let written = [text(&records::restoration_write(&restoration))];
+    assert_eq!(golden("restoration-2.txt", &written), written);
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(records::restoration(stored(&directory, "restoration-2.txt").as_ref()).unwrap(), Some(restoration));
 }

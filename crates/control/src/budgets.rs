@@ -104,7 +104,8 @@ impl NodeBudgets {
             let before = drawn_amount(records, &account_copy)?.minus(Money(returned));
             let affordable = Money(limit).minus(before).0.checked_div(cost).unwrap_or(0);
             let amount = cost * affordable.div_ceil(PORTION_DIVISOR).min(messages.into());
-            Ok((amount, drawn_write(records, &account_copy, before.plus(Money(amount)))?))
+            let drawn = (account_copy.period.as_str(), before.plus(Money(amount)));
+            Ok((amount, drawn_write(records, &account_copy.journey, [drawn])?))
         });
         let (amount, row) = read.await.map_err(|error| error.to_string())?;
         if amount > 0 || returned > 0 {

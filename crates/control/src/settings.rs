@@ -36,14 +36,16 @@ pub(crate) fn decision_settings(
     };
     let days = |days: u32| SignedDuration::from_hours(24 * i64::from(days));
     let zone = baton_model::time::zone(&cluster.fallback_zone);
+    let restoration = topology.restoration.as_ref();
     let mut settings = DecisionSettings {
         trigger_max_age: SignedDuration::from_hours(i64::from(cluster.trigger_max_age_hours)),
         dedup_retention: days(cluster.dedup_days),
         history_retention: days(cluster.history_days),
         records_retention: days(cluster.records_days),
         lifted_kill_switches: topology.kill_switches.lifted.clone(),
-        lineage: topology.restoration.map(|restoration| restoration.lineage),
-        catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
+        lineage: restoration.map(|restoration| restoration.lineage),
+        failures: restoration.map(|restoration| restoration.failures.clone()).unwrap_or_default(),
+        catch_up: restoration.and_then(|restoration| restoration.catch_up),
         unadopted_version: topology.restore_source.unadopted_version,
         continued_journeys: topology.restore_source.continued_journeys.clone(),
         capabilities: capabilities.clone(),

@@ -11,15 +11,17 @@
 mod kill_switches;
 mod preview;
 
+use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::address::LookupAddress;
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::event::Event;
+use baton_model::history::StoredEvent;
 use baton_model::identity::MergeMode;
 use baton_model::reason::ReasonCode;
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::taxonomy::{ChannelKind, Taxonomy};
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CorrelationKey, CustomerId};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::commands::ingest::resolve_timing;
@@ -92,6 +94,19 @@ pub(crate) fn sign_in_wait_end(customer: &CustomerId, at: Timestamp, settings: &
     let finish = catch_up.finish?;
     let until = baton_model::time::saturating_add(finish.at, SIGN_IN_WAIT);
     (finish.drop_before.unwrap_or(catch_up.backup_at)..until).contains(&at).then_some(until)
+}
+
+/// Returns the last failure of a cluster before an entry event, which then becomes part of the enrolment's id. That
+/// cluster cannot have seen the event, so a receiver must not discard its messages as repeats of those that were lost.
+///
+/// A start with a key, such as the idempotency key of a `Send`, is the same start whenever it is repeated.
+pub(crate) fn failure_before_entry(
+    event: &StoredEvent,
+    key: Option<&CorrelationKey>,
+    settings: &DecisionSettings,
+) -> Option<Timestamp> {
+    let failure = settings.failures.iter().copied().filter(|failed_at| *failed_at <= event.occurred_at).max();
+    failure.filter(|_| key.is_none() || event.name.as_str() != JOURNEY_STARTED)
 }
 
 /// Translates a catch-up command into the command to run, and the time as of which to decide it. Other commands are

@@ -55,6 +55,8 @@ pub struct DecisionSettings {
     pub lifted_kill_switches: Vec<LiftedSwitch>,
     /// The cluster whose send ids this one continues, if it was restored.
     pub lineage: Option<ClusterId>,
+    /// When the clusters failed that this one was restored from.
+    pub failures: Vec<Timestamp>,
     /// The version that customers adopt during a catch-up, because the cluster that was backed up was still rolling it
     /// out.
     pub unadopted_version: DefinitionsVersion,
@@ -93,6 +95,7 @@ impl Default for DecisionSettings {
             channel_pauses: BTreeMap::new(),
             lifted_kill_switches: Vec::new(),
             lineage: None,
+            failures: Vec::new(),
             unadopted_version: DefinitionsVersion(0),
             continued_journeys: Vec::new(),
             catch_up: None,

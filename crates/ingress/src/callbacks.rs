@@ -60,6 +60,8 @@ type ItemResult = Result<(), UnmatchedReason>;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ItemAge {
     New,
+    /// The email had arrived before the cluster was restored, so the old cluster may have read it.
+    BeforeRestore,
     /// The email had arrived before its mailbox was last read, and has since been moved or renumbered.
     Earlier,
 }
@@ -190,7 +192,7 @@ impl ProviderCallbacks {
     async fn record(&self, report: Option<OutcomeReport>) -> Result<ItemResult, InternalCallError> {
         let Some(report) = report else { return Ok(Err(UnmatchedReason::UnknownMessage)) };
         let has_effect = retry(|| self.calls.report(report.clone())).await?
-            || retry(|| self.calls.suppress_recipients(&report)).await?;
+            || retry(|| self.calls.report_without_message(&report)).await?;
         Ok(if has_effect { Ok(()) } else { Err(UnmatchedReason::UnknownMessage) })
     }
 

@@ -6,16 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::ids::ClusterId;
+use crate::money::Money;
 use crate::text_id::{ChannelId, CustomerId, JourneyId, StepId};
 
 /// The restore of a cluster. Backups include it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestoreState {
     /// The first cluster in the chain of backups and restores. The ids of outbound messages are derived from it, so
     /// they survive any number of restores.
     pub lineage: ClusterId,
     /// `None` if the cluster was restored without a catch-up phase.
     pub catch_up: Option<CatchUpPhase>,
+    /// When the earlier clusters of the chain failed, as their operators stated it, oldest first.
+    pub failures: Vec<Timestamp>,
 }
 
 /// The phase after a restore in which events are stored, and no timer fires and no message is sent.
@@ -63,6 +66,8 @@ pub struct OverdueMessages {
     pub attempted: u64,
     /// The lists of providers that the dropped messages name. An empty list means the channel's providers.
     pub routes: BTreeSet<Vec<String>>,
+    /// The dropped messages that count towards the journey's budget, by the name of the budget's period.
+    pub charged: BTreeMap<String, ChargedMessages>,
     /// Messages that a policy or a pause would defer.
     pub defer: u64,
     /// When the oldest message was due.
@@ -71,14 +76,26 @@ pub struct OverdueMessages {
     pub customers: Vec<CustomerId>,
 }
 
+/// Messages that count towards one period of a budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ChargedMessages {
+    /// Their number.
+    pub count: u64,
+    /// The highest cost of one.
+    pub cost: Money,
+}
+
 impl OverdueMessages {
     /// The maximum number of example recipients, which is enough for spot checks.
     pub const CUSTOMERS_MAX: usize = 5;
 }
 
 impl RestoreState {
+    /// The oldest failure is forgotten beyond this, after which a replay of its time derives other send ids.
+    pub const FAILURES_MAX: usize = 100;
+
     /// Returns the catch-up, until the operator finishes it.
-    pub fn unfinished_catch_up(self) -> Option<CatchUpPhase> {
+    pub fn unfinished_catch_up(&self) -> Option<CatchUpPhase> {
         self.catch_up.filter(|catch_up| catch_up.finish.is_none())
     }
 }

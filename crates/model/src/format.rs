@@ -199,7 +199,8 @@ impl DataFormat {
     pub const RECEIVED_MESSAGES: Self = Self(10);
     /// The header image and the link buttons of a provider template.
     pub const TEMPLATE_COMPONENTS: Self = Self(10);
-    /// A restore stores the moment that it has restored, and its release can let journeys continue.
+    /// A restore stores the moment that it has restored, its release can let journeys continue, and enrolments that
+    /// begin after the failure have ids of their own.
     pub const CONTINUED_JOURNEYS: Self = Self(10);
     /// An archive names its predecessors, and skips rounds while the cluster is idle.
     pub const ARCHIVE_PREDECESSORS: Self = Self(10);

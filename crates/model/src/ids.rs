@@ -160,6 +160,13 @@ impl EnrolmentId {
         ];
         Self(hash("baton/enrolment/1", &parts))
     }
+
+    /// Returns the id that the run has if it begins after the failure of a cluster. The restored cluster may lack
+    /// earlier runs, and would otherwise use their ids again.
+    #[must_use]
+    pub fn after_failure(self, failed_at: jiff::Timestamp) -> Self {
+        Self(hash("baton/enrolment-after-failure/1", &[&self.0.to_be_bytes(), &failed_at.as_second().to_be_bytes()]))
+    }
 }
 
 impl SendId {

@@ -86,6 +86,10 @@ async fn a_complaint_about_a_message_that_the_backup_lacks_suppresses_its_addres
         ProviderWebhook::signed(postmark, "", &complaint).deliver(&new).await;
     }
     assert_eq!(entries(&new.operator).await, ["ada@example.org complaint everything"]);
+
+    let without_address = json!({"RecordType": "SpamComplaint", "Metadata": metadata});
+    ProviderWebhook::signed(postmark, "", &without_address).deliver(&new).await;
+    assert!(new.operator.run("customer get ada").await.contains("unsubscribed"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use baton_local_cluster::{LocalCluster, LocalClusterConfig, ReservedPort};
+use baton_model::identity::SUBSCRIBER_PREFIX;
 use baton_net::CertificateAuthority;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
@@ -93,13 +94,19 @@ pub(crate) async fn it_is_read() -> Result<String, Skipped> {
     );
     let backup = tempfile::tempdir().unwrap();
     caller.run(&format!("backup {}", backup.path().display())).await;
+    servers.deliver("From: erased-later@example.org\n\nErase me.").await;
+    let has_written = async || caller.try_run("conversation list").await.ok()?.find("erased-later");
+    eventually("the request has arrived", has_written).await;
+    caller.run("customer erase erased-later@example.org --reason asked").await;
+    let save = async || caller.try_run(&format!("backup {} --supplement", backup.path().display())).await.ok();
+    eventually("the erasure is saved", save).await;
     drop(cluster);
     reading_resumes_after_a_restore(&servers, backup.path()).await;
     Ok(format!("2 dead addresses were suppressed, and {} replies arrived once", texts.len()))
 }
 
 /// A stranger writes while the new cluster waits for its restore. An earlier email, whose sender may have been erased
-/// since, is moved into the folder.
+/// since, is moved into the folder. The sender of another one was erased after the backup.
 async fn reading_resumes_after_a_restore(servers: &MailServers, backup: &Path) {
     let mut config = LocalClusterConfig::new(baton(), 1);
     config.shard_count = 2;
@@ -117,7 +124,7 @@ async fn reading_resumes_after_a_restore(servers: &MailServers, backup: &Path) {
     let has_both = |listed: &String| listed.contains("early-bird") && listed.contains("late-bird");
     let listed =
         eventually("both strangers", async || caller.try_run("conversation list").await.ok().filter(has_both)).await;
-    assert!(!listed.contains("erased"), "{listed}");
+    assert!(!listed.contains("erased") && !listed.contains(SUBSCRIBER_PREFIX), "{listed}");
     assert_eq!(questions(&caller).await.iter().filter(|text| text.starts_with("Question")).count(), REPLIES + 1);
 }
 
@@ -139,7 +146,8 @@ async fn send_news(caller: &TestCaller, id: &str) -> Vec<String> {
 
 /// The texts of Ada's messages, or none while her shard has no leader.
 async fn questions(caller: &TestCaller) -> Vec<String> {
-    let request = json!({"customer_id": "ada", "page_size": 200}).to_string();
+    // A reply that is read again adds another report to the timeline.
+    let request = json!({"customer_id": "ada", "page_size": 1_000}).to_string();
     let timeline = caller.post("/baton.v1.CustomerService/Timeline", &request).await.json();
     let entries = timeline["entries"].as_array().into_iter().flatten();
     entries.filter_map(|entry| entry["event"]["properties"]["text"].as_str()).map(str::to_owned).collect()

@@ -11,8 +11,10 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::AuditedCall;
 use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, DecisionEnvironment, DeliveryPermit};
+use baton_model::budget::BudgetAccount;
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
 use baton_model::format::DataFormat;
+use baton_model::money::Money;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_ports::errors::ClusterError;
@@ -23,6 +25,8 @@ use baton_rpc::method;
 use baton_rpc::request;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::budgets::{drawn_amount, drawn_write};
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, backlog_events, backlogs, load_customer};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -31,6 +35,15 @@ use jiff::Timestamp;
 use tonic::Request;
 
 use super::ClusterService;
+
+/// The most bytes in the name of a budget's period, such as `2026-12-24`.
+const PERIOD_BYTES_MAX: usize = 16;
+
+/// Amounts by journey, and by the name of a period of its budget.
+type LostSpending = BTreeMap<JourneyId, BTreeMap<String, Money>>;
+
+/// Numbers of messages by the name of their provider.
+type ProviderLimits = BTreeMap<String, u64>;
 
 impl ClusterService {
     pub(super) async fn release_restore_here(
@@ -45,9 +58,31 @@ impl ClusterService {
         if !continued.is_empty() {
             self.system.check_format(DataFormat::CONTINUED_JOURNEYS)?;
         }
+        let budget_writes = self.charge_budgets(parse_spending(request.lost_spending)?).await?;
         let call = AuditedCall::new("release", by);
-        self.system.administer(call, |placing| placing.release_restore(finish, continued)).await?;
+        self.system.administer(call, |placing| placing.release_restore(finish, continued, budget_writes)).await?;
         Ok(pb::ReleaseRestoreResponse {})
+    }
+
+    /// Returns the writes that add the spending to the budgets. Nothing else draws from them before the release.
+    async fn charge_budgets(&self, spending: LostSpending) -> Result<Vec<RowWrite>, ClusterError> {
+        let library = self.customers.definitions.newest();
+        let read = self.system.read(move |records| {
+            let mut writes = Vec::new();
+            for (journey, periods) in &spending {
+                let Some(budget) = library.current().journeys.get(journey).and_then(|it| it.budget) else { continue };
+                let mut amounts = Vec::new();
+                for (period, lost) in periods {
+                    let drawn =
+                        drawn_amount(records, &BudgetAccount { journey: journey.clone(), period: period.clone() })?;
+                    // The old cluster has kept to the budget too.
+                    amounts.push((period.as_str(), drawn.plus(budget.amount.minus(drawn).min(*lost))));
+                }
+                writes.push(drawn_write(records, journey, amounts)?);
+            }
+            Ok(writes)
+        });
+        read.await.map_err(ClusterError::unavailable)
     }
 
     pub(super) async fn preview_all(
@@ -93,18 +128,33 @@ impl ClusterService {
         Ok(to_pb(preview, |channel, messages| self.sendable(channel, messages, lost?)))
     }
 
-    /// The most of these messages that their providers' rates have allowed in the lost time. `None` unless each has a
+    /// The most messages that the rate of each provider of these has allowed in the lost time. `None` unless each has a
     /// rate.
-    fn sendable(&self, channel: &ChannelId, messages: &OverdueMessages, lost: Duration) -> Option<u64> {
+    fn sendable(&self, channel: &ChannelId, messages: &OverdueMessages, lost: Duration) -> Option<ProviderLimits> {
         let courier = &self.providers.courier;
         let routes: Vec<_> = messages.routes.iter().map(|names| courier.providers_of(channel, names)).collect();
         if routes.iter().any(Vec::is_empty) {
             return None;
         }
-        let providers: BTreeSet<_> = routes.into_iter().flatten().collect();
         let nodes = self.system.topology().nodes.len() as u64;
-        providers.iter().map(|provider| Some(courier.cluster_rate(provider)?.attempts_max(lost, nodes))).sum()
+        let limit = |provider| Some(courier.cluster_rate(provider)?.attempts_max(lost, nodes));
+        routes.iter().flatten().map(|provider| Some((provider.clone(), limit(provider)?))).collect()
     }
+}
+
+fn parse_spending(all: Vec<pb::LostSpending>) -> Result<LostSpending, RequestError> {
+    let mut spending = LostSpending::new();
+    for pb::LostSpending { journey, period, amount } in all {
+        let journey = journey.parse().map_err(|error| invalid_field("lost_spending.journey", error))?;
+        let amount = Money::from_amount(amount)
+            .ok_or_else(|| invalid_field("lost_spending.amount", "expected an amount of zero or more"))?;
+        if period.len() > PERIOD_BYTES_MAX {
+            return Err(invalid_field("lost_spending.period", "expected a name from the preview, such as `2026-12`"));
+        }
+        let total = spending.entry(journey).or_default().entry(period).or_default();
+        *total = total.plus(amount);
+    }
+    Ok(spending)
 }
 
 /// Returns the ids sorted, and each once.
@@ -166,20 +216,28 @@ fn is_suppressed(
 
 fn to_pb(
     preview: CatchUpPreview,
-    sendable: impl Fn(&ChannelId, &OverdueMessages) -> Option<u64>,
+    sendable: impl Fn(&ChannelId, &OverdueMessages) -> Option<ProviderLimits>,
 ) -> pb::CatchUpPreview {
     let CatchUpPreview { events, undated_events, skipped_customers, messages } = preview;
-    let messages = messages.into_iter().map(|((journey, step, channel), counted)| pb::OverdueMessages {
-        journey: journey.to_string(),
-        step: step.to_string(),
-        channel: channel.to_string(),
-        send: counted.send,
-        drop: counted.drop,
-        attempted: counted.attempted,
-        sendable: sendable(&channel, &counted),
-        defer: counted.defer,
-        first_due_time: counted.first_due.map(instant::to_pb),
-        customer_ids: counted.customers.iter().map(ToString::to_string).collect(),
+    let messages = messages.into_iter().map(|((journey, step, channel), counted)| {
+        let sendable = sendable(&channel, &counted);
+        let charged = counted.charged.into_iter();
+        pb::OverdueMessages {
+            journey: journey.to_string(),
+            step: step.to_string(),
+            channel: channel.to_string(),
+            send: counted.send,
+            drop: counted.drop,
+            attempted: counted.attempted,
+            unlimited: if sendable.is_some() { 0 } else { counted.drop },
+            sendable: sendable.into_iter().flatten().collect(),
+            charged: charged
+                .map(|(period, it)| (period, pb::ChargedMessages { count: it.count, cost: it.cost.amount() }))
+                .collect(),
+            defer: counted.defer,
+            first_due_time: counted.first_due.map(instant::to_pb),
+            customer_ids: counted.customers.iter().map(ToString::to_string).collect(),
+        }
     });
     pb::CatchUpPreview { events, undated_events, skipped_customers, messages: messages.collect() }
 }
@@ -206,7 +264,13 @@ fn add(known: &mut pb::OverdueMessages, more: pb::OverdueMessages) {
     known.drop += more.drop;
     known.attempted += more.attempted;
     // Each node has the rates of the whole cluster, for the providers of the messages that it drops.
-    known.sendable = known.sendable.zip(more.sendable).map(|(one, other)| one.max(other));
+    known.sendable.extend(more.sendable);
+    known.unlimited += more.unlimited;
+    for (period, more) in more.charged {
+        let charged = known.charged.entry(period).or_default();
+        charged.count += more.count;
+        charged.cost = charged.cost.max(more.cost);
+    }
     known.defer += more.defer;
     let times = known.first_due_time.into_iter().chain(more.first_due_time);
     known.first_due_time = times.min_by_key(|time| (time.seconds, time.nanos));

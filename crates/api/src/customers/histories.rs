@@ -103,7 +103,8 @@ impl CustomerService {
         let periods = [topology.retention.visitor_days, topology.retention.silent_days];
         // The id alone is not enough, because `cluster.id` can give a new or restored cluster that of the old one.
         let rebuilds = topology.rebuilds.values().map(|rebuild| rebuild.catch_up);
-        let catch_up = rebuilds.chain(topology.restoration.and_then(|it| it.catch_up)).map(|it| it.since).max();
+        let catch_up =
+            rebuilds.chain(topology.restoration.as_ref().and_then(|it| it.catch_up)).map(|it| it.since).max();
         let origin = [
             self.customers.cluster.to_string(),
             topology.initial_shard_count().to_string(),

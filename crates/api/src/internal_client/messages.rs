@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::kill_switch::KillSwitchScope;
+use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, PurposeId, StepId};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::cluster_service_server::ClusterService as _;
@@ -16,6 +18,7 @@ use baton_wire::{instant, message};
 use tonic::{Code, Request, Status};
 
 use super::{InternalCallError, InternalClient};
+use crate::customers::addresses::INTERNAL_CALL_MAX;
 use crate::messages::opt_outs::OptOutRequest;
 use crate::messages::reports::OutcomeReport;
 
@@ -75,14 +78,23 @@ impl InternalClient {
     }
 
     /// Acts on a verified report whose message the cluster does not have, because it was lost with the old cluster or
-    /// has expired. Returns whether the report has suppressed an address.
-    pub async fn suppress_recipients(&self, report: &OutcomeReport) -> Result<bool, InternalCallError> {
+    /// has expired. Returns whether the report had an effect.
+    pub async fn report_without_message(&self, report: &OutcomeReport) -> Result<bool, InternalCallError> {
         let statements = self.messages.statements_for_recipients(report);
-        if statements.is_empty() {
+        if !statements.is_empty() {
+            let written = self.messages.list.write_statements(statements).await;
+            return written.map(|_| true).map_err(|error| InternalCallError { reason: error.to_string() });
+        }
+        if report.status != MessageStatus::Complained {
             return Ok(false);
         }
-        let written = self.messages.list.write_statements(statements).await;
-        written.map(|_| true).map_err(|error| InternalCallError { reason: error.to_string() })
+        // The address is not known. Marketing can stop at all of the customer's addresses, but receipts must not.
+        let opt_out = IngestEvent { customer: report.customer.clone(), event: self.messages.email_opt_out(report) };
+        match self.ingest(vec![opt_out], ParkedEventPolicy::Store, INTERNAL_CALL_MAX).await.pop() {
+            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate(_)) => Ok(true),
+            Some(EventOutcome::Rejected { .. }) => Ok(false),
+            _ => Err(InternalCallError { reason: "the customer's shard is unavailable".to_owned() }),
+        }
     }
 
     /// Whether the customer grants a purpose now.

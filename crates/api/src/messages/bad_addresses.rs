@@ -6,6 +6,7 @@ use baton_customer::HistoryInput;
 use baton_governance::Provenance;
 use baton_model::address::AddressHash;
 use baton_model::erasure::RetainedOptOut;
+use baton_model::event::Event;
 use baton_model::permission::Preference;
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::send::{MessageStatus, OutboundMessage};
@@ -111,10 +112,7 @@ impl MessageService {
         if report.status != MessageStatus::Bounced && (tombstone.allowed.is_none() || has_returned) {
             // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would create a
             // customer.
-            let all = Preference::Subscription(ChannelKind::Email.all_topics(), Subscription::Unsubscribed);
-            let opt_out =
-                StatedFact::new(all, report.at.unwrap_or_else(|| self.clock.now()), format!("message {}", report.send));
-            match self.events.ingest_one(&report.customer, opt_out_event(&opt_out), ParkedEventPolicy::Store).await {
+            match self.events.ingest_one(&report.customer, self.email_opt_out(report), ParkedEventPolicy::Store).await {
                 Ok(_) | Err(QueryError::Invalid { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -141,6 +139,13 @@ impl MessageService {
         }
         let keys = tombstone.addresses.iter().map(|address| address.key).collect();
         self.list.erase(vec![tombstone], keys).await.map_err(unavailable)
+    }
+
+    /// The event that unsubscribes the customer of a report from all topics by email.
+    pub(crate) fn email_opt_out(&self, report: &OutcomeReport) -> Event {
+        let all = Preference::Subscription(ChannelKind::Email.all_topics(), Subscription::Unsubscribed);
+        let at = report.at.unwrap_or_else(|| self.clock.now());
+        opt_out_event(&StatedFact::new(all, at, format!("message {}", report.send)))
     }
 
     /// The entries that a report calls for if its message is not known, for the email addresses that it names.

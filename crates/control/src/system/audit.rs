@@ -193,7 +193,7 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         );
         (format!("API key {}", key.name), format!("[{grants}] from {}{until}", key.issued_at))
     }));
-    descriptions.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
+    descriptions.extend(restoration.as_ref().and_then(|restoration| restoration.catch_up).map(|catch_up| {
         let state = match catch_up.finish.map(|finish| finish.drop_before) {
             None => format!("from a backup of {}", catch_up.backup_at),
             Some(None) => "finished".to_owned(),

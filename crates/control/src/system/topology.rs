@@ -100,7 +100,7 @@ impl Topology {
 
     /// Returns the unfinished catch-up after a restore, during which shards store events and send nothing.
     pub fn catch_up(&self) -> Option<CatchUpPhase> {
-        self.restoration?.unfinished_catch_up()
+        self.restoration.as_ref()?.unfinished_catch_up()
     }
 
     /// Returns a shard's rebuild if the operator has not yet released the shard to send again.

@@ -28,11 +28,16 @@ pub fn add_to_preview(
         preview.skipped_customers += 1;
         return;
     };
-    for DeliveryPermit { send, providers, .. } in dropped {
+    for DeliveryPermit { send, providers, charge, .. } in dropped {
         count(preview, &customer, send, |messages| {
             messages.drop += 1;
             messages.attempted += u64::from(attempted.contains(&send));
             messages.routes.insert(providers);
+            if let Some(charge) = charge {
+                let charged = messages.charged.entry(charge.account.period).or_default();
+                charged.count += 1;
+                charged.cost = charged.cost.max(charge.cost);
+            }
         });
     }
     let pending: Vec<SendId> = customer.sections().ledger.pending().map(|send| send.id).collect();

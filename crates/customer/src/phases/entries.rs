@@ -26,6 +26,7 @@ use super::exits::{EnrolmentExit, exit};
 use super::participants::{self, ExperimentEntry};
 use super::transitions::arrive;
 use super::{digest_items, experiments, patterns};
+use crate::catch_up;
 use crate::commands::ingest;
 use crate::steps::emit;
 use crate::turn::Turn;
@@ -249,6 +250,8 @@ fn begin(
     let at = turn.at;
     let run = count_run(turn, journey, admitted.key.as_ref());
     let id = EnrolmentId::derive(turn.id, &journey.id, admitted.key.as_ref(), run);
+    let failure = catch_up::failure_before_entry(event, admitted.key.as_ref(), turn.environment.settings);
+    let id = failure.map_or(id, |failed_at| id.after_failure(failed_at));
     let first = &journey.steps[usize::from(Journey::FIRST_STEP.0)];
     let enrolment = Enrolment {
         id,

@@ -32,7 +32,7 @@ pub fn recover_enrolment_data(
 ) -> Result<Option<EnrolmentData>, ReplayLimitError> {
     let is_truncated = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
     let before = if is_truncated {
-        approximate_initial_state(customer, &recorded.inputs)
+        approximate_initial_state(customer, &recorded.inputs, settings)
     } else {
         Customer::new(customer.id().clone())
     };
@@ -67,17 +67,17 @@ pub fn recover_enrolment_data(
 
 /// Approximates the customer before `inputs` when earlier inputs have expired. It assumes their current traits,
 /// consents and subscriptions.
-fn approximate_initial_state(customer: &Customer, inputs: &[HistoryRow]) -> Customer {
+fn approximate_initial_state(customer: &Customer, inputs: &[HistoryRow], settings: &DecisionSettings) -> Customer {
     let Profile { traits, consents, subscriptions, .. } = customer.sections().profile.clone();
     let profile = Profile { traits, consents, subscriptions, ..Profile::default() };
-    let enrolments = Enrolments { runs: runs_before(customer, inputs), ..Enrolments::default() };
+    let enrolments = Enrolments { runs: runs_before(customer, inputs, settings), ..Enrolments::default() };
     let sections = StoredSections { profile, enrolments, ..StoredSections::default() };
     Customer::restore(customer.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() })
 }
 
 /// Infers from the customer's messages how often they had entered each journey before `inputs`. Enrolment ids are
 /// derived from these counts.
-fn runs_before(customer: &Customer, inputs: &[HistoryRow]) -> RunCounts {
+fn runs_before(customer: &Customer, inputs: &[HistoryRow], settings: &DecisionSettings) -> RunCounts {
     let sections = customer.sections();
     let enrolment = |row: &HistoryRow| match row.input {
         HistoryInput::Permit { send, .. } => sections.ledger.get(send).map(|send| send.enrolment),
@@ -87,8 +87,11 @@ fn runs_before(customer: &Customer, inputs: &[HistoryRow]) -> RunCounts {
     let mut before = RunCounts::default();
     for (journey, key, runs) in sections.enrolments.runs.iter() {
         let key = key.and_then(|key| CorrelationKey::new(key).ok());
-        let is_known =
-            |run: &u32| known.contains(&EnrolmentId::derive(customer.id(), journey, key.as_ref(), Run(*run)));
+        let is_known = |run: &u32| {
+            let id = EnrolmentId::derive(customer.id(), journey, key.as_ref(), Run(*run));
+            known.contains(&id)
+                || settings.failures.iter().any(|failed_at| known.contains(&id.after_failure(*failed_at)))
+        };
         if let Some(first) = (1..=runs.last.0).find(is_known).filter(|first| *first > 1) {
             before.insert(journey, key.as_ref(), LastRun { last: Run(first - 1), last_entry: Timestamp::UNIX_EPOCH });
         }

@@ -10,13 +10,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use baton_model::catch_up::CatchUpPhase;
 use baton_provider_recipe::WebhookReport;
 use baton_providers::imap::{ImapError, ImapMailbox, ImapSession};
 use baton_worker::job_runner::{Job, JobScope};
 use tokio::time::{Instant, sleep};
 
 use self::position::MailboxPosition;
-use super::ProviderCallbacks;
+use super::{ItemAge, ProviderCallbacks};
 
 const JOB: &str = "mailbox";
 
@@ -79,6 +80,7 @@ impl MailboxReader {
             callbacks.providers.set_mailbox_error(&self.provider, None);
             sleep(POLL_EVERY).await;
         }
+        let restored_at = self.catch_up().map(|catch_up| catch_up.since);
         let mut stored = self.stored_position();
         let mut current = stored.clone().or(first);
         loop {
@@ -96,7 +98,13 @@ impl MailboxReader {
                     missing = Some(*uid).filter(|_| *uid == uids[0]);
                     break;
                 };
-                callbacks.apply(&self.provider, read_email(raw).await?, position.age_of(received_at)).await?;
+                let age = match position.age_of(received_at) {
+                    ItemAge::New if received_at.zip(restored_at).is_some_and(|(at, restored)| at < restored) => {
+                        ItemAge::BeforeRestore
+                    }
+                    age => age,
+                };
+                callbacks.apply(&self.provider, read_email(raw).await?, age).await?;
                 position.last_uid = *uid;
             }
             if uids.last().is_none_or(|last| *last == position.last_uid) {
@@ -138,10 +146,15 @@ impl MailboxReader {
         let positions = runs.filter_map(|run| Some((run, MailboxPosition::parse(&run.occasion)?)));
         let known = positions.filter(|(run, it)| run.instance == self.provider || it.mailbox == self.mailbox.name());
         known.max_by_key(|(run, _)| run.at).map(|(_, position)| position).or_else(|| {
-            let restore = topology.restoration?.catch_up?;
+            let restore = self.catch_up()?;
             let is_recent = self.callbacks.providers.clock.now().duration_since(restore.since) < RESTORE_RECENT_FOR;
             is_recent.then(|| MailboxPosition::at_time(restore.backup_at))
         })
+    }
+
+    /// The catch-up of the cluster's restore, whether or not it has finished.
+    fn catch_up(&self) -> Option<CatchUpPhase> {
+        self.callbacks.links.system.topology().restoration.as_ref()?.catch_up
     }
 }
 

@@ -52,6 +52,13 @@ impl ProviderCallbacks {
         if age == ItemAge::Earlier {
             return Ok(Err(UnmatchedReason::MovedEmail));
         }
+        // The email may be the very request for the erasure.
+        if age == ItemAge::BeforeRestore {
+            let record = self.list.record(sender(reply, kind)).await;
+            if record.map_err(|error| InternalCallError { reason: error.to_string() })?.is_erased {
+                return Ok(Ok(ReplyIngestion::Rejected));
+            }
+        }
         // A customer would prevent a restore, even one that the cluster does not know to expect.
         if !self.links.system.has_documents() {
             let reason = "no documents are published yet, so the cluster may be waiting for a restore".to_owned();

@@ -29,7 +29,8 @@ impl Archiver {
     /// location.
     pub(super) async fn add_predecessors(&self, first: &mut ArchiveRound) -> Result<()> {
         let topology = self.customers.system.topology();
-        let restoration = topology.restoration.filter(|_| topology.format() >= Some(DataFormat::ARCHIVE_PREDECESSORS));
+        let restoration =
+            topology.restoration.as_ref().filter(|_| topology.format() >= Some(DataFormat::ARCHIVE_PREDECESSORS));
         let Some(lineage) = restoration.map(|restoration| restoration.lineage.to_string()) else { return Ok(()) };
         let source = topology.restore_source.archive.as_ref();
         for ArchiveHead { round, .. } in ArchiveHead::all_in(self.location().await?).await? {

@@ -6,6 +6,7 @@
 
 use baton_model::budget::BudgetAccount;
 use baton_model::money::Money;
+use baton_model::text_id::JourneyId;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -22,21 +23,23 @@ const PERIODS_MAX: usize = 400;
 
 /// Reads the amount drawn from `account`, which is one journey's budget for one period.
 pub fn drawn_amount(records: &dyn Records, account: &BudgetAccount) -> Result<Money, ReadRowError> {
-    let periods = periods(records, &key_of(account))?;
+    let periods = periods(records, &key_of(&account.journey))?;
     Ok(Money(periods.into_iter().find(|(period, _)| *period == account.period).map_or(0, |(_, drawn)| drawn)))
 }
 
-/// Returns the write that sets the amount drawn from `account`.
-pub fn drawn_write(
+/// Returns the write that sets the amounts drawn from a journey's budget, by the names of their periods.
+pub fn drawn_write<'p>(
     records: &dyn Records,
-    account: &BudgetAccount,
-    Money(drawn): Money,
+    journey: &JourneyId,
+    amounts: impl IntoIterator<Item = (&'p str, Money)>,
 ) -> Result<RowWrite, ReadRowError> {
-    let key = key_of(account);
+    let key = key_of(journey);
     let mut periods = periods(records, &key)?;
-    match periods.iter_mut().find(|(period, _)| *period == account.period) {
-        Some((_, known)) => *known = drawn,
-        None => periods.push((account.period.clone(), drawn)),
+    for (name, Money(drawn)) in amounts {
+        match periods.iter_mut().find(|(period, _)| period == name) {
+            Some((_, known)) => *known = drawn,
+            None => periods.push((name.to_owned(), drawn)),
+        }
     }
     periods.drain(..periods.len().saturating_sub(PERIODS_MAX));
     Ok(RowWrite { key, value: Some(encode_row(VERSION, &periods)) })
@@ -47,6 +50,6 @@ fn periods(records: &dyn Records, key: &[u8]) -> Result<Vec<(String, u64)>, Read
     records.get(key)?.map_or(Ok(Vec::new()), read)
 }
 
-fn key_of(account: &BudgetAccount) -> Bytes {
-    [key::prefix(RowKind::Budget).as_slice(), account.journey.as_str().as_bytes()].concat().into()
+fn key_of(journey: &JourneyId) -> Bytes {
+    [key::prefix(RowKind::Budget).as_slice(), journey.as_str().as_bytes()].concat().into()
 }

@@ -17,7 +17,7 @@ impl Topology {
     /// Returns whether a switch had ended by the time of the restore, and only tells the catch-up what the old cluster
     /// had paused.
     pub fn is_backed_up(&self, switch: &KillSwitch) -> bool {
-        let catch_up = self.restoration.and_then(|restoration| restoration.catch_up);
+        let catch_up = self.restoration.as_ref().and_then(|restoration| restoration.catch_up);
         catch_up.zip(switch.hold.until).is_some_and(|(catch_up, until)| until <= catch_up.since)
     }
 }

@@ -91,7 +91,7 @@ impl ClusterReleaseArgs {
             let advice = "make sure that the old nodes are stopped; then restore again on empty disks, or add --force";
             return Err(CliError::new(CliExit::Refused, message, advice));
         }
-        let CommandOutput { mut value, text, .. } = self.preview(connection).await?;
+        let (CommandOutput { mut value, text, .. }, lost_spending) = self.preview(connection).await?;
         let mut lines = vec![text];
         lines.extend(warning.iter().map(|warning| format!("warning: {warning}")));
         if let Some(start) = cluster
@@ -116,6 +116,7 @@ impl ClusterReleaseArgs {
                 by: self.by,
                 failure_time: Some(instant::to_pb(failed_at)),
                 continued_journeys: self.continued,
+                lost_spending,
             };
             connection
                 .client()
@@ -135,8 +136,12 @@ impl ClusterReleaseArgs {
         Ok(CommandOutput::new(value, lines.join("\n")))
     }
 
-    /// Shows what the release would send, and the most duplicates that continuing each journey can cause.
-    async fn preview(&self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+    /// Shows what the release would send, and the most duplicates that continuing each journey can cause. Also
+    /// returns what the old cluster may have spent on those messages.
+    async fn preview(
+        &self,
+        connection: &ClusterConnection,
+    ) -> Result<(CommandOutput, Vec<admin::LostSpending>), CliError> {
         let mut preview = catch_up::preview(connection, self.failed_at, Vec::new()).await?;
         let journeys = DroppedMessages::by_journey(&preview);
         if let Some(unknown) = self.continued.iter().find(|journey| !journeys.contains_key(*journey)) {
@@ -149,16 +154,22 @@ impl ClusterReleaseArgs {
         let CommandOutput { mut value, text, .. } = catch_up::build_output(&preview);
         let mut lines = vec![text];
         value["duplicates_max"] = json!({});
-        for (journey, DroppedMessages { count, duplicates_max }) in journeys {
+        let mut lost_spending = Vec::new();
+        for (journey, DroppedMessages { count, duplicates_max, spending }) in journeys {
             let sent = format!("the old cluster has sent at most {duplicates_max} of {}", counted(count, "message"));
             lines.push(if self.continued.contains(&journey) {
                 format!("{journey} continues: {sent}, which would be duplicates")
             } else {
                 format!("{journey}: {sent} that would be dropped. To send them all, add --continue {journey}")
             });
+            if !spending.is_empty() {
+                let amount: f64 = spending.iter().map(|spent| spent.amount).sum();
+                lines.push(format!("{journey}: the release charges up to {amount:.2} for those to its budget"));
+            }
+            lost_spending.extend(spending);
             value["duplicates_max"][journey] = duplicates_max.into();
         }
-        Ok(CommandOutput::new(value, lines.join("\n")))
+        Ok((CommandOutput::new(value, lines.join("\n")), lost_spending))
     }
 
     async fn has_grown(&self, source: &admin::RestoreSource, process_env: &ProcessEnv) -> Result<bool, CliError> {
@@ -176,6 +187,8 @@ struct DroppedMessages {
     count: u64,
     /// The most of them that the old cluster can have sent.
     duplicates_max: u64,
+    /// The most that those have taken from the journey's budget.
+    spending: Vec<admin::LostSpending>,
 }
 
 impl DroppedMessages {
@@ -184,7 +197,14 @@ impl DroppedMessages {
         for step in preview.messages.iter().filter(|step| step.drop > 0) {
             let dropped = journeys.entry(step.journey.clone()).or_default();
             dropped.count += step.drop;
-            dropped.duplicates_max += step.sendable.map_or(step.drop, |sent| step.drop.min(sent + step.attempted));
+            let allowed =
+                step.sendable.values().fold(step.attempted + step.unlimited, |sum, it| sum.saturating_add(*it));
+            dropped.duplicates_max += step.drop.min(allowed);
+            dropped.spending.extend(step.charged.iter().map(|(period, charged)| admin::LostSpending {
+                journey: step.journey.clone(),
+                period: period.clone(),
+                amount: charged.cost * f64::from(u32::try_from(charged.count.min(allowed)).unwrap_or(u32::MAX)),
+            }));
         }
         journeys
     }

@@ -10,6 +10,7 @@ use baton_model::ids::{ClusterId, DefinitionsVersion};
 use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
 use baton_model::text_id::JourneyId;
 use baton_ports::errors::ClusterError;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::archive::{RestoreSource, restore_source_write};
 use baton_storage::records::restoration_write;
 use jiff::Timestamp;
@@ -27,11 +28,12 @@ impl TopologyUpdate {
     }
 
     /// Finishes the catch-up, and turns off the kill switch if that began it. The messages of `continued_journeys` are
-    /// not dropped.
+    /// not dropped. `budget_writes` add what the old cluster may have spent, and a repeated release ignores them.
     pub fn release_restore(
         &mut self,
         finish: CatchUpFinish,
         continued_journeys: Vec<JourneyId>,
+        budget_writes: Vec<RowWrite>,
     ) -> Result<(), ClusterError> {
         let is_waiting = self.topology.catch_up().is_some();
         self.finish_catch_up(true, finish)?;
@@ -41,8 +43,11 @@ impl TopologyUpdate {
             }
             self.set_restore_source(RestoreSource { continued_journeys, ..self.topology.restore_source.clone() });
         }
-        if is_waiting && self.topology.restore_source.archive.is_none() {
-            self.set_kill_switch(&KillSwitchScope::Everything, None, finish.at);
+        if is_waiting {
+            self.writes.extend(budget_writes);
+            if self.topology.restore_source.archive.is_none() {
+                self.set_kill_switch(&KillSwitchScope::Everything, None, finish.at);
+            }
         }
         Ok(())
     }
@@ -84,8 +89,8 @@ impl TopologyUpdate {
                 .on
                 .iter()
                 .any(|switch| switch.scope == KillSwitchScope::Everything && !backed_up.on.contains(switch));
-        let known =
-            restoration.unwrap_or(RestoreState { lineage: source_cluster.unwrap_or(cluster.cluster), catch_up: None });
+        let lineage = source_cluster.unwrap_or(cluster.cluster);
+        let known = restoration.clone().unwrap_or(RestoreState { lineage, catch_up: None, failures: Vec::new() });
         let catch_up =
             known.catch_up.or(needs_catch_up.then_some(CatchUpPhase { backup_at, since: now, finish: None }));
         self.put_restoration(RestoreState { catch_up, ..known });
@@ -95,8 +100,8 @@ impl TopologyUpdate {
     /// have no effect.
     pub fn finish_catch_up(&mut self, is_finishing: bool, finish: CatchUpFinish) -> Result<(), ClusterError> {
         let refused = |reason: &str| Err(ClusterError::Refused { reason: reason.to_owned() });
-        let known = self.topology.restoration.filter(|_| is_finishing).and_then(|known| Some((known, known.catch_up?)));
-        match known {
+        let known = self.topology.restoration.clone().filter(|_| is_finishing);
+        match known.and_then(|known| known.catch_up.map(|catch_up| (known, catch_up))) {
             _ if finish.drop_before > Some(finish.at) => {
                 refused("drop_before is in the future: specify the time of the failure")
             }
@@ -105,11 +110,13 @@ impl TopologyUpdate {
             }
             // No kill switch began this catch-up, so merely turning one off must not finish it and send messages again.
             Some(_) if self.topology.restore_source.archive.is_some() && finish.drop_before.is_none() => Ok(()),
-            Some((known, catch_up @ CatchUpPhase { finish: None, .. })) => {
-                self.put_restoration(RestoreState {
-                    catch_up: Some(CatchUpPhase { finish: Some(finish), ..catch_up }),
-                    ..known
-                });
+            Some((mut known, catch_up @ CatchUpPhase { finish: None, .. })) => {
+                known.catch_up = Some(CatchUpPhase { finish: Some(finish), ..catch_up });
+                if self.topology.format() >= Some(DataFormat::CONTINUED_JOURNEYS) {
+                    known.failures.extend(finish.drop_before);
+                    known.failures.drain(..known.failures.len().saturating_sub(RestoreState::FAILURES_MAX));
+                }
+                self.put_restoration(known);
                 Ok(())
             }
             // A retry of the call that finished it.
@@ -123,7 +130,9 @@ impl TopologyUpdate {
     }
 
     fn put_restoration(&mut self, restoration: RestoreState) {
-        if self.topology.format() >= Some(DataFormat::CATCH_UP) && self.topology.restoration != Some(restoration) {
+        if self.topology.format() >= Some(DataFormat::CATCH_UP)
+            && self.topology.restoration.as_ref() != Some(&restoration)
+        {
             self.writes.push(restoration_write(&restoration));
             self.topology.restoration = Some(restoration);
         }
