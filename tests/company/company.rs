@@ -1,6 +1,7 @@
 //! The company's cluster of three nodes, and the ways in which its people and services reach it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use baton_client::{Answer, Channel, Client};
@@ -13,6 +14,7 @@ use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 use tests::binary::baton;
 use tests::caller::TestCaller;
 use tests::curl::{curl, public_address};
@@ -42,9 +44,21 @@ pub(crate) struct Company {
     pub(crate) shop_key: String,
     /// Everything that the warehouse has read from the change feed.
     pub(crate) changes: Vec<Value>,
+    /// The locations of the export, oldest first.
+    pub(crate) exports: Vec<ExportLocation>,
     pub(crate) channel: Channel,
     client: Client,
     event_ids: AtomicUsize,
+    /// The calls that lost clusters have served.
+    earlier_calls: CallCounts,
+    /// The company's own files, which outlast a cluster.
+    files: TempDir,
+}
+
+pub(crate) struct ExportLocation {
+    pub(crate) directory: String,
+    /// The warehouse has the earlier rows from another location.
+    pub(crate) loaded_from: Timestamp,
 }
 
 /// What the company knows without asking Baton. Amounts are in cents.
@@ -60,24 +74,13 @@ pub(crate) struct Ledger {
 impl Company {
     pub(crate) async fn start(seed: u64) -> Self {
         let providers = Providers::start().await;
-        let mut config = LocalClusterConfig::new(baton(), 3);
-        config.shard_count = 2;
-        config.elections = Some(ElectionTimeouts::RELAXED);
-        let settings = format!(
-            "telemetry.json = true
-             clock.test_start = '{FIRST_MONDAY}'
-             public = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}
-             delivery.attempts_max = 2
-             delivery.retry_wait_ms = 10
-             {}",
-            providers.settings()
-        );
-        config.every_node.settings = settings.parse().unwrap();
         let disks = FaultyDisks::build();
-        disks.configure(&mut config);
-        let cluster = LocalCluster::start(config).await.unwrap();
+        let files = TempDir::new().unwrap();
+        let now = FIRST_MONDAY.parse().unwrap();
+        let cluster = start_cluster(&providers, &disks, files.path(), now, false).await;
         let cli = TestCaller::new(cluster.node(1).endpoint());
         cli.until_settled().await;
+        let directory = files.path().join("export").display().to_string();
         Self {
             channel: cli.channel().await,
             client: cli.client(),
@@ -86,12 +89,28 @@ impl Company {
             providers,
             cli,
             rng: SimRng::new(seed),
-            now: FIRST_MONDAY.parse().unwrap(),
+            now,
             ledger: Ledger::default(),
             shop_key: String::new(),
             changes: Vec::new(),
+            exports: vec![ExportLocation { directory, loaded_from: Timestamp::MIN }],
             event_ids: AtomicUsize::new(0),
+            earlier_calls: CallCounts::new(),
+            files,
         }
+    }
+
+    /// Kills all nodes. An hour later, an empty cluster waits for its restore.
+    pub(crate) async fn replace_the_cluster(&mut self) {
+        self.earlier_calls = self.successful_calls().await;
+        for node in self.cluster.nodes_mut() {
+            node.kill().await.unwrap();
+        }
+        self.now += SignedDuration::from_hours(1);
+        self.cluster = start_cluster(&self.providers, &self.disks, self.files.path(), self.now, true).await;
+        self.cli = TestCaller::new(self.node().endpoint());
+        self.channel = self.cli.channel().await;
+        self.client = self.cli.client();
     }
 
     /// Calls a method such as `CustomerService/Get`, which must succeed. Like any client, it waits out an election.
@@ -137,10 +156,14 @@ impl Company {
 
     /// Requests a path of the public listener with further arguments for curl, and returns the body.
     pub(crate) async fn visit(&self, path: &str, arguments: &[&str]) -> String {
-        let url = format!("http://{}{path}", public_address(self.node().log()));
+        let url = self.public_url(path);
         let response = curl(&[&[url.as_str()], arguments].concat(), b"").await;
         assert_eq!(response.status, 200, "{path}: {}", response.body);
         response.body
+    }
+
+    pub(crate) fn public_url(&self, path: &str) -> String {
+        format!("http://{}{path}", public_address(self.node().log()))
     }
 
     /// Advances the clock, and waits for every message that becomes due.
@@ -155,24 +178,60 @@ impl Company {
         self.advance_hours(morning.duration_since(self.now).as_hours()).await;
     }
 
-    /// The node that everyone calls. It is never restarted, so its metrics cover the whole quarter.
+    /// The node that everyone calls. It is never restarted, so its metrics cover the whole life of its cluster.
     pub(crate) fn node(&self) -> &LocalNode {
         self.cluster.node(1)
     }
 
     /// The path of one of the company's own files.
     pub(crate) fn file(&self, name: &str) -> String {
-        self.cluster.directory().join(name).display().to_string()
+        self.files.path().join(name).display().to_string()
+    }
+
+    /// The location that the export writes to.
+    pub(crate) fn export(&self) -> &ExportLocation {
+        self.exports.last().unwrap()
     }
 
     pub(crate) async fn successful_calls(&self) -> CallCounts {
         let metrics = self.cli.get(self.node().http(), "/metrics").await.1;
         let count = |line: &str| {
             let (method, count) = line.strip_prefix("baton_calls_total{method=\"")?.split_once("\",code=\"ok\"} ")?;
-            Some((method.to_owned(), count.parse().unwrap()))
+            Some((method.to_owned(), count.parse::<u64>().unwrap()))
         };
-        metrics.lines().filter_map(count).collect()
+        let mut calls = self.earlier_calls.clone();
+        for (method, count) in metrics.lines().filter_map(count) {
+            *calls.entry(method).or_default() += count;
+        }
+        calls
     }
+}
+
+async fn start_cluster(
+    providers: &Providers,
+    disks: &FaultyDisks,
+    files: &Path,
+    now: Timestamp,
+    awaits_restore: bool,
+) -> LocalCluster {
+    let mut config = LocalClusterConfig::new(baton(), 3);
+    config.shard_count = 2;
+    config.elections = Some(ElectionTimeouts::RELAXED);
+    let settings = format!(
+        "telemetry.json = true
+         clock.test_start = '{now}'
+         cluster.await_restore = {awaits_restore}
+         archive = {{location = '{}', interval_seconds = 2}}
+         public = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}
+         delivery.attempts_max = 2
+         delivery.retry_wait_ms = 10
+         {}",
+        files.join("archive").display(),
+        providers.settings()
+    );
+    config.every_node.settings = settings.parse().unwrap();
+    disks.configure(&mut config);
+    LocalCluster::start(config).await.unwrap()
 }
 
 /// The field `files` of a request.

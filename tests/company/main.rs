@@ -13,7 +13,7 @@ mod providers;
 
 use checks::{books, console, coverage, reading};
 use company::Company;
-use departments::{analytics, marketing, platform, privacy, shop, support};
+use departments::{analytics, marketing, platform, privacy, recovery, shop, support};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_quarter_the_company_can_read_everything_and_its_books_balance() {
@@ -63,6 +63,14 @@ async fn after_a_quarter_the_company_can_read_everything_and_its_books_balance()
     reading::call_every_method_and_tool(company).await;
     reading::run_every_listing(company).await;
     console::follow_every_link(company).await;
+    analytics::update_the_warehouse(company).await;
+    books::balance(company).await;
+
+    println!("disasters");
+    recovery::restore_the_archive(company).await;
+    analytics::update_the_warehouse(company).await;
+    books::balance(company).await;
+    recovery::restore_a_backup(company).await;
     analytics::update_the_warehouse(company).await;
     books::balance(company).await;
     coverage::everything_took_part(company, &calls_of_the_story).await;

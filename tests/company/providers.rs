@@ -1,6 +1,6 @@
 //! The service that delivers the company's messages and keeps its advertising lists. It has its own records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use baton_model::conversation::AGENT_REPLY_ID;
@@ -42,6 +42,8 @@ pub(crate) struct Providers {
 #[derive(Default)]
 struct ProviderRecords {
     deliveries: Vec<Delivery>,
+    /// The ids of all accepted messages, which are their idempotency keys.
+    known_ids: BTreeSet<String>,
     /// The HTTP status for a customer, a list or a consumer of the feed, if it is not 200.
     statuses: BTreeMap<String, u16>,
 }
@@ -55,7 +57,8 @@ impl Providers {
         Self { server: FakeHttpServer::start(respond).await, records }
     }
 
-    /// The configuration of the providers `gateway`, `ads` and `crm`, and of `office`, which only receives emails.
+    /// The configuration of the providers `gateway`, `ads` and `crm`, and of `office` and `texts`, which only receive
+    /// emails and SMS.
     pub(crate) fn settings(&self) -> String {
         let provider = format!(
             "{{type = 'webhook', url = '{}', secret = 'whsec_dGhlIHRlc3QgY29tcGFueQ=='}}",
@@ -63,7 +66,13 @@ impl Providers {
         );
         let office =
             "{type = 'smtp', host = '127.0.0.1', port = 1, from = 'shop@shop.example', webhook_password = 'open'}";
-        format!("delivery.providers = {{gateway = {provider}, ads = {provider}, crm = {provider}, office = {office}}}")
+        let texts = format!(
+            "{{type = 'http', recipe = 'infobip', endpoint = '{}', api_key = 'k', from = 'Shop', \
+             webhook_password = 'open', stop_reply = ''}}",
+            self.server.origin()
+        );
+        let inbound = format!("office = {office}, texts = {texts}");
+        format!("delivery.providers = {{gateway = {provider}, ads = {provider}, crm = {provider}, {inbound}}}")
     }
 
     /// Responds with this status to all further requests about a customer, a list or a consumer.
@@ -81,6 +90,11 @@ impl Providers {
             text,
             html: None,
         });
+    }
+
+    /// Leaves the last message out of the books, because it is newer than the moment that will be restored.
+    pub(crate) fn leave_out_last_delivery(&self) -> Delivery {
+        self.records.lock().unwrap().deliveries.pop().unwrap()
     }
 
     /// The accepted messages, oldest first.
@@ -105,10 +119,9 @@ impl ProviderRecords {
         let data = &body["data"];
         let subject = text(data.get("list").or(data.get("consumer")).unwrap_or(&data["customer_id"]));
         let status = self.statuses.get(subject).copied().unwrap_or(200);
-        // The send id is the idempotency key.
-        let is_repeated = self.deliveries.iter().any(|delivery| data["send_id"] == delivery.id);
         let message = &data["message"];
-        if status == 200 && body["type"] == "message.send" && !is_repeated && message["to"] != PROOFREADER {
+        let is_accepted = status == 200 && body["type"] == "message.send" && message["to"] != PROOFREADER;
+        if is_accepted && self.known_ids.insert(text(&data["send_id"]).to_owned()) {
             self.deliveries.push(Delivery {
                 id: text(&data["send_id"]).to_owned(),
                 customer: subject.to_owned(),

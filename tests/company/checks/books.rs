@@ -5,9 +5,10 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 
 use flate2::read::MultiGzDecoder;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::company::{Company, items, text};
+use crate::company::{Company, ExportLocation, items, text};
 use crate::providers::Delivery;
 
 pub(crate) async fn balance(company: &Company) {
@@ -107,7 +108,12 @@ fn sent_by<'r>(field: &str, rows: &'r Value) -> BTreeMap<&'r str, u64> {
 }
 
 fn exported(company: &Company, dataset: &str) -> Vec<Value> {
-    let files = fs::read_dir(company.file(&format!("export/{dataset}"))).unwrap();
-    let readers = files.map(|file| BufReader::new(MultiGzDecoder::new(File::open(file.unwrap().path()).unwrap())));
-    readers.flat_map(BufRead::lines).map(|line| line.unwrap().parse().unwrap()).collect()
+    let mut loaded = Vec::new();
+    for ExportLocation { directory, loaded_from } in &company.exports {
+        let files = fs::read_dir(format!("{directory}/{dataset}")).unwrap();
+        let readers = files.map(|file| BufReader::new(MultiGzDecoder::new(File::open(file.unwrap().path()).unwrap())));
+        let rows = readers.flat_map(BufRead::lines).map(|line| line.unwrap().parse::<Value>().unwrap());
+        loaded.extend(rows.filter(|row| text(&row["time"]).parse::<Timestamp>().unwrap() >= *loaded_from));
+    }
+    loaded
 }

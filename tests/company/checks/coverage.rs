@@ -8,19 +8,11 @@ use serde_json::{Value, json};
 use crate::company::{CallCounts, Company};
 
 /// The methods that cannot take part, by reason.
-const ABSENT: [(&str, &[&str]); 5] = [
+const ABSENT: [(&str, &[&str]); 4] = [
     ("it is served before the node has metrics", &["ClusterService/Init"]),
     (
-        "it follows the loss of data, after which the books need not balance",
-        &[
-            "BackupService/BeginRestore",
-            "BackupService/RestoreErasures",
-            "BackupService/RestorePiece",
-            "ClusterService/PreviewCatchUp",
-            "ClusterService/RebuildShard",
-            "ClusterService/ReleaseRestore",
-            "ClusterService/ReleaseShard",
-        ],
+        "it follows the loss of two replicas of a shard, which is a restore in a cluster of three nodes",
+        &["ClusterService/RebuildShard", "ClusterService/ReleaseShard"],
     ),
     (
         "it moves replicas, and each of the three nodes already has all of them",
@@ -32,7 +24,6 @@ const ABSENT: [(&str, &[&str]); 5] = [
             "ClusterService/RemoveNode",
         ],
     ),
-    ("it needs an archive", &["BackupService/RequestBase"]),
     ("it needs TLS, which the company's nodes do not have", &["AccessService/CloseCluster"]),
 ];
 

@@ -1,9 +1,10 @@
 //! The analysts keep a warehouse up to date, and train models.
 
+use jiff::Timestamp;
 use serde_json::json;
 use tests::waiting::eventually;
 
-use crate::company::{Company, items};
+use crate::company::{Company, ExportLocation, items};
 
 pub(crate) async fn set_up(company: &Company) {
     company.publish(include_str!("documents/analytics.yaml")).await;
@@ -30,7 +31,7 @@ pub(crate) async fn try_a_crm(company: &Company) {
 
 /// Continues the export, and reads the change feed.
 pub(crate) async fn update_the_warehouse(company: &mut Company) {
-    company.cli.run(&format!("export {}", company.file("export"))).await;
+    company.cli.run(&format!("export {}", company.export().directory)).await;
     eventually("the warehouse has caught up", async || {
         let batch = company.call("FeedService/Read", json!({"consumer": "warehouse"})).await;
         company.changes.extend(items(&batch["changes"]).cloned());
@@ -38,6 +39,14 @@ pub(crate) async fn update_the_warehouse(company: &mut Company) {
         (batch["caught_up"] == true).then_some(())
     })
     .await;
+}
+
+/// A restored cluster needs another location, of which the warehouse loads what it lacks.
+pub(crate) async fn begin_another_export(company: &mut Company, failed_at: Timestamp) {
+    let previous = company.export().directory.clone();
+    let directory = format!("{previous}-restored");
+    company.cli.run(&format!("export {directory} --previous {previous}")).await;
+    company.exports.push(ExportLocation { directory, loaded_from: failed_at });
 }
 
 pub(crate) async fn train_models(company: &Company) {

@@ -44,12 +44,7 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
     company.advance_hours(3).await;
     assert!(company.providers.deliveries_of(id).is_empty());
     company.act("BroadcastService/Resume", json!({"id": id})).await;
-    eventually("the broadcast has finished", async || {
-        company.advance_hours(0).await;
-        let listed = company.call("BroadcastService/List", json!({"id": id})).await;
-        (listed["broadcasts"][0]["progress"]["waiting"] == 0).then_some(())
-    })
-    .await;
+    wait_for_the_broadcast(company, id).await;
 
     let emails = company.providers.deliveries_of(id);
     assert!(emails.len() >= 8, "{emails:?}");
@@ -73,6 +68,16 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
         let has_opted_out = ["bouncing", "leaving"].contains(&email.customer.as_str()) && id != "january";
         assert!(!has_opted_out && !company.ledger.erased.contains(email.customer.as_str()), "{email:?}");
     }
+}
+
+/// Waits until a broadcast that is due has no waiting message.
+pub(crate) async fn wait_for_the_broadcast(company: &mut Company, id: &str) {
+    eventually("the broadcast has finished", async || {
+        company.advance_hours(0).await;
+        let listed = company.call("BroadcastService/List", json!({"id": id})).await;
+        (listed["broadcasts"][0]["progress"]["waiting"] == 0).then_some(())
+    })
+    .await;
 }
 
 /// Ends an experiment, deletes old journeys, cancels a sale, reviews two proposals and leaves a draft.
@@ -125,7 +130,7 @@ async fn wait_for_list(company: &Company, list: &str, state: &str) {
 }
 
 /// A broadcast to all subscribers in two hours.
-fn newsletter(company: &Company, id: &str) -> String {
+pub(crate) fn newsletter(company: &Company, id: &str) -> String {
     let at = (company.now + SignedDuration::from_hours(2)).strftime("%FT%R").to_string();
     format!(
         "{{kind: Journey, id: {id}, category: marketing, topic: news, purpose: marketing,
