@@ -14,11 +14,11 @@ id: recency
 event: Order Completed
 since: Order Completed
 ---
-# Tickets that are opened again within a week of being closed.
+# Tickets that are opened again within a week of being resolved.
 kind: Measure
 id: reopened-tickets
 event: Ticket Opened
-since: Ticket Closed
+since: Ticket Resolved
 key: event.properties.ticket_id
 within: 7d
 ---

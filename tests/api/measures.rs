@@ -23,7 +23,7 @@ async fn each_example_measures_what_it_says() {
         at("ada", "03T09:00", "Order Completed", &none),
         at("ada", "13T09:00", "Order Completed", &none),
         at("ben", "01T09:00", "Signed Up", &none),
-        at("ben", "02T09:00", "Ticket Closed", &ticket("t1")),
+        at("ben", "02T09:00", "Ticket Resolved", &ticket("t1")),
         at("ben", "02T10:00", "Ticket Opened", &ticket("t2")),
         at("ben", "03T09:00", "Ticket Opened", &ticket("t1")),
         at("cleo", "04T09:00", "Question Asked", &topic),
