@@ -36,7 +36,7 @@ pub(super) struct JourneyResult {
     pub ab_tests: Vec<ArmComparison>,
 }
 
-/// One arm of an experiment, compared with its control. The last three fields are those of [`pb::ExperimentArm`].
+/// One arm of an experiment, compared with its control. All but the names come from its [`pb::Verdict`].
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct ArmComparison {
     pub arm: String,
@@ -44,6 +44,8 @@ pub(super) struct ArmComparison {
     pub finding: String,
     pub lift: Option<f64>,
     pub margin: Option<f64>,
+    pub net_lift: Option<f64>,
+    pub net_margin: Option<f64>,
 }
 
 impl DemoResults {
@@ -73,8 +75,7 @@ impl JourneyResult {
             enrolments: totals.entered,
             messages: totals.sent,
             conversions: totals.goals,
-            // Rounded to cents, so that the order in which the values were added makes no difference.
-            revenue: (totals.goal_value * 100.0).round() / 100.0,
+            revenue: round_to_cents(totals.goal_value),
             holdout: holdouts.into_iter().flat_map(comparisons).next(),
             ab_tests: ab_tests.into_iter().flat_map(comparisons).collect(),
         }
@@ -83,14 +84,24 @@ impl JourneyResult {
 
 fn comparisons(experiment: &pb::Experiment) -> Vec<ArmComparison> {
     let Some((control, arms)) = experiment.arms.split_first() else { return Vec::new() };
-    let compared = arms.iter().map(|arm| ArmComparison {
-        arm: arm.name.clone(),
-        control: control.name.clone(),
-        finding: arm.finding.clone(),
-        lift: arm.lift,
-        margin: arm.margin,
+    let compared = arms.iter().map(|arm| {
+        let verdict = arm.verdict.clone().unwrap_or_default();
+        ArmComparison {
+            arm: arm.name.clone(),
+            control: control.name.clone(),
+            finding: verdict.finding,
+            lift: verdict.lift,
+            margin: verdict.margin,
+            net_lift: verdict.net_lift.map(round_to_cents),
+            net_margin: verdict.net_margin.map(round_to_cents),
+        }
     });
     compared.collect()
+}
+
+/// Rounds an amount, so that the order in which its parts were added makes no difference.
+fn round_to_cents(amount: f64) -> f64 {
+    (amount * 100.0).round() / 100.0
 }
 
 /// Runs the review once more, so that it has seen the last day.

@@ -138,9 +138,13 @@ fn row(result: &JourneyResult) -> [String; 6] {
     ]
 }
 
-/// A lift always appears with its margin and its finding: `+0.5 ± 10.3 points (unclear)`.
+/// Shows the lift that the finding is about, with its margin: `+1.20 ± 9.50 $ each (unclear)`, or
+/// `+0.5 ± 10.3 points (unclear)` if there is no net value.
 fn lift(comparison: &ArmComparison) -> String {
     let finding = comparison.finding.replace('_', " ");
+    if let Some((lift, margin)) = comparison.net_lift.zip(comparison.net_margin) {
+        return format!("{lift:+.2} ± {margin:.2} $ each ({finding})");
+    }
     let Some((lift, margin)) = comparison.lift.zip(comparison.margin) else { return finding };
     format!("{:+.1} ± {:.1} points ({finding})", lift * 100.0, margin * 100.0)
 }

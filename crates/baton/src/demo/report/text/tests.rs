@@ -10,9 +10,12 @@ use crate::demo::findings::DemoFindings;
 use crate::demo::replay::ReplayStats;
 use crate::demo::results::DemoResults;
 
-fn experiment(split: &str, [control, arm]: [&str; 2], finding: &str, lift: Option<f64>) -> pb::Experiment {
+/// The `finding` beside the verdict ignores costs, and contradicts it.
+fn experiment(split: &str, [control, arm]: [&str; 2], finding: &str, net_lift: Option<f64>) -> pb::Experiment {
     let named = |name: &str| pb::ExperimentArm { name: name.to_owned(), ..pb::ExperimentArm::default() };
-    let arm = pb::ExperimentArm { finding: finding.to_owned(), lift, margin: lift.and(Some(0.103)), ..named(arm) };
+    let net_margin = net_lift.and(Some(10.3));
+    let verdict = pb::Verdict { finding: finding.to_owned(), net_lift, net_margin, ..pb::Verdict::default() };
+    let arm = pb::ExperimentArm { finding: "better".to_owned(), verdict: Some(verdict), ..named(arm) };
     pb::Experiment { split: split.to_owned(), since_version: 1, arms: vec![named(control), arm], ..Default::default() }
 }
 
@@ -30,7 +33,7 @@ fn journey(id: &str, experiments: &[pb::Experiment]) -> JourneyResult {
 
 fn report() -> DemoReport {
     let experiments = [
-        experiment("", ["held_out", "entered"], "unclear", Some(0.005)),
+        experiment("", ["held_out", "entered"], "unclear", Some(0.5)),
         experiment("which-offer", ["letter", "voucher"], "too_early", None),
     ];
     let journeys = vec![
@@ -74,7 +77,7 @@ fn a_lift_comes_with_its_margin_and_a_caveat() {
     let report = report();
     let [_, _, welcome, win_back] = &report.results.journeys[..] else { panic!("{:?}", report.results) };
     assert_eq!(row(welcome), ["welcome", "48,000", "66,000", "18,480 (39%)", "$654,321", "no hold-out"]);
-    assert_eq!(row(win_back)[5], "+0.5 ± 10.3 points (unclear)");
+    assert_eq!(row(win_back)[5], "+0.50 ± 10.30 $ each (unclear)");
     let text = report.text(false, None);
     assert!(text.contains("A/B test in win-back, lift of voucher over letter: too early\n"), "{text}");
     assert!(text.contains("no message can have caused them"), "{text}");
