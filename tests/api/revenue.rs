@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
-use crate::experiments::event_for_each;
-use crate::harness::track;
+use crate::experiments::{consents, event_for_each};
+use crate::harness::{identify, track};
 use crate::statistics::{StatsFixture, columns};
 
 const REVENUE: &str = "
@@ -18,7 +18,7 @@ currency: EUR
 rates: {JPY: 0.01}
 margin: 0.5
 grace: 2d
-refund: {event: Refunded, value: event.properties.total, key: event.properties.order}
+refund: {event: Refunded, value: event.properties.total, key: event.properties.order, within: 2d}
 ---
 ";
 
@@ -67,13 +67,14 @@ async fn review(shop: &StatsFixture) -> BTreeSet<(String, bool)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_count_by_their_own_time_in_one_currency_and_less_refunds() {
+async fn orders_count_once_by_their_own_time_in_one_currency_and_less_refunds() {
     let shop = StatsFixture::open(1, &format!("{REVENUE}{}", OFFER.replace("share: 0.5", "share: 0"))).await;
     shop.advance_to(&day(30)).await;
     shop.ingest(event_for_each(0..1, "Looked", &json!({}))).await;
     shop.advance_to("2024-02-10T00:00:00Z").await;
     let events = [
         ("Bought", "01-29", json!({"order": "before", "total": 1_000})),
+        ("Bought", "01-31", json!({"order": "a", "total": 100})),
         ("Bought", "01-31", json!({"order": "a", "total": 100})),
         ("Bought", "02-01", json!({"order": "b", "total": "4000", "currency": "jpy"})),
         ("Bought", "02-01", json!({"total": 1_000, "currency": "CHF"})),
@@ -155,6 +156,88 @@ async fn broken_tracking_gives_notes_and_no_change() {
         review(&shop).await,
         ["Check the hold-out of offer", "Nobody enters offer"].map(|title| (title.to_owned(), true)).into()
     );
+}
+
+/// An A/B test of a voucher that costs 2 against no message.
+const VOUCHER_TEST: &str = "
+kind: Journey
+id: offer
+category: service
+entry: {event: Looked}
+goal: {revenue: true, within: 3d}
+steps:
+  - {id: which, split: {experiment: test, variants: [{id: nothing, weight: 0.5, then: done}, {id: voucher, weight: 0.5, then: tell}]}}
+  - {id: tell, message: {channel: bell, template: note, cost: 2}}
+  - {id: done, exit: done}
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_roll_out_waits_for_returns_and_is_taken_back_if_the_winner_loses() {
+    let shop = StatsFixture::open(1, &format!("{}{VOUCHER_TEST}", REVENUE.replace(", within: 2d", ""))).await;
+    mailing(&shop, 2, Some(json!({"order": "a", "total": 40}))).await;
+    let finding = async || shop.stats("offer").await["experiments"][0]["arms"][1]["verdict"]["finding"].take();
+    shop.advance_to(&day(18)).await;
+    assert_eq!(finding().await, "better");
+    assert_eq!(review(&shop).await, [].into(), "the default return period has not ended");
+    shop.caller.apply(&REVENUE.replace("within: 2d", "within: 10d")).await;
+    assert_eq!(review(&shop).await, [("Roll out voucher in offer".to_owned(), false)].into());
+    let approve = async || {
+        let open = shop.json("proposal list --state open").await;
+        shop.caller.run(&format!("proposal approve {}", open["proposals"][0]["number"])).await;
+    };
+    approve().await;
+    assert_eq!(review(&shop).await, [].into());
+
+    let refund = json!({"order": "a", "total": 35});
+    let recipients = shop.messages().await;
+    shop.ingest(recipients.iter().map(|message| track(&message.customer_id, "back", "Refunded", &refund))).await;
+    assert_eq!(finding().await, "worse");
+    assert_eq!(review(&shop).await, [("Roll back voucher in offer".to_owned(), false)].into());
+    approve().await;
+    assert_eq!(shop.stats("offer").await["experiments"][0]["winner"], "nothing");
+    assert_eq!(review(&shop).await, [].into());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_review_notices_a_variant_whose_messages_mostly_expire() {
+    let documents = "
+{kind: Topic, id: news, default: subscribed}
+---
+{kind: Purpose, id: news, legal_basis: consent}
+---
+{kind: Policy, id: busy, applies_to: all, checks: [{suppress_while: {when: customer.traits.busy == true}}]}
+---";
+    let marketing = "category: marketing\ntopic: news\npurpose: news\nmax_defer: 1d\nholdout: {share: 0.1}";
+    let journey = VOUCHER_TEST.replace("category: service", marketing);
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{documents}{journey}")).await;
+    shop.ingest(consents(0..240)).await;
+    let enter = async |customers: std::ops::Range<u64>, is_busy: bool, until: u64| {
+        let traits = |number| identify(&format!("c{number}"), "is", &json!({"busy": is_busy}));
+        shop.ingest(customers.clone().map(traits).chain(event_for_each(customers, "Looked", &json!({})))).await;
+        shop.advance_to(&day(until)).await;
+    };
+    enter(0..80, true, 4).await;
+    assert_eq!(review(&shop).await, [("Most messages of voucher in offer expire".to_owned(), true)].into());
+    enter(80..240, false, 5).await;
+    assert_eq!(review(&shop).await, [].into());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_note_about_a_silent_trigger_stays_until_the_next_entry() {
+    let journey =
+        "{kind: Journey, id: offer, category: service, entry: {event: Looked}, steps: [{id: done, exit: done}]}";
+    let shop = StatsFixture::open(1, journey).await;
+    for on in 2..5 {
+        shop.advance_to(&day(on)).await;
+        shop.ingest(event_for_each(0..10, "Looked", &json!({"on": on}))).await;
+    }
+    for date in ["01-10", "04-01", "06-01"] {
+        shop.advance_to(&format!("2024-{date}T06:30:00Z")).await;
+        assert_eq!(review(&shop).await, [("Nobody enters offer".to_owned(), true)].into(), "{date}");
+    }
+    assert_eq!(columns(&shop.json("proposal list").await["proposals"], &["state"]), json!([["open"]]));
+    shop.ingest(event_for_each(0..1, "Looked", &json!({}))).await;
+    assert_eq!(review(&shop).await, [].into());
 }
 
 #[tokio::test(flavor = "multi_thread")]

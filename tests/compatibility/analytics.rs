@@ -42,6 +42,7 @@ fn trials_and_stopwatches_match_golden_bytes() {
         cohorts: vec![(EnrolmentId(7), segments)],
         stopwatches: [(("reopened".parse().unwrap(), "t-1".parse().ok()), stopwatch)].into(),
         clicks: vec![(SendId(9), "https://shop.example/new".to_owned())],
+        orders: Vec::new(),
     };
     check_enrolments(&enrolments, crate::FORMAT_8, "experiments-2.txt");
 }

@@ -1,19 +1,28 @@
-//! What verdicts added to format 9.
+//! What verdicts added to format 9, and what orders and the trials of policies added to format 10.
 
 use std::sync::Arc;
 
-use baton_customer::{Participant, ParticipantKind};
+use baton_customer::{
+    CountedOrder, Enrolments, MergeBatch, MergeHandover, Participant, ParticipantKind, ParticipantOwner,
+};
 use baton_journey::text::SourceText;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
+use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{
     AssignmentWeighting, CounterKey, CounterKind, ExperimentCohort, ObservationHorizon, ParticipantStat, StatsScope,
     UnvaluedReason,
 };
+use baton_storage::records::merges::MergeReply;
 use jiff::Timestamp;
 
 use crate::analytics::check_statistics;
+use crate::golden::golden;
 use crate::statistics::{check_enrolments, with_experiments};
+use crate::text;
+
+const ORDER: CountedOrder =
+    CountedOrder { message_id_hash: 77, occurred_at: Timestamp::constant(30, 0), version: DefinitionsVersion(4) };
 
 /// The golden bytes also pin how its design is computed.
 fn cohort() -> ExperimentCohort {
@@ -28,15 +37,9 @@ fn cohort() -> ExperimentCohort {
     ExperimentCohort { design, version, fit: Some(2), group: "vip".parse().ok(), is_returning: true }
 }
 
-#[test]
-fn participants_match_golden_bytes() {
-    let mut enrolments = with_experiments();
-    enrolments.open_goals[0].since = Some(Timestamp::UNIX_EPOCH);
-    enrolments.open_goals[0].is_reached = true;
-    let side = enrolments.experiments.holdouts.values().next().unwrap().clone();
-    enrolments.experiments.absorbed.push((StatsScope::Journey("a".parse().unwrap()), side));
-    let participant = |kind| Participant {
-        journey: "a".parse().unwrap(),
+fn participant(kind: ParticipantKind) -> Participant {
+    Participant {
+        owner: ParticipantOwner::Journey("a".parse().unwrap()),
         version: DefinitionsVersion(4),
         cohort: cohort(),
         arm: "warm".to_owned(),
@@ -49,10 +52,55 @@ fn participants_match_golden_bytes() {
         converted: true,
         value: 2.5,
         total: Some(4.0),
-    };
+    }
+}
+
+#[test]
+fn participants_match_golden_bytes() {
+    let mut enrolments = with_experiments();
+    enrolments.open_goals[0].since = Some(Timestamp::UNIX_EPOCH);
+    enrolments.open_goals[0].is_reached = true;
+    let side = enrolments.experiments.holdouts.values().next().unwrap().clone();
+    enrolments.experiments.absorbed.push((StatsScope::Journey("a".parse().unwrap()), side));
     enrolments.experiments.participants =
         [ParticipantKind::Side, ParticipantKind::Customer, ParticipantKind::Enrolment].map(participant).into();
     check_enrolments(&enrolments, DataFormat::REVENUE, "experiments-3.txt");
+}
+
+/// The golden bytes also pin how the design of a trial is computed.
+#[test]
+fn counted_orders_and_participants_of_trials_match_golden_bytes() {
+    let text = "{kind: Policy, id: few, applies_to: all, trial: {share: 0.5, goal: {event: Paid, within: 1d}}, \
+                checks: [{frequency_cap: {scope: global, limit: 1, window: rolling 1d}}]}";
+    let documents = baton_journey::parse(&SourceText::new("a.yaml", text)).unwrap();
+    let definitions = baton_journey::publish(&documents, DefinitionsVersion(3), "400d".parse().unwrap()).unwrap();
+    let policy = definitions.policies.get("few").unwrap();
+    let design = baton_journey::design::trial_design(&policy.id, policy.trial.as_ref().unwrap());
+    let mut enrolments = Enrolments::default();
+    enrolments.experiments.participants.push(Participant {
+        owner: ParticipantOwner::Policy(policy.id.clone()),
+        cohort: ExperimentCohort { design, ..cohort() },
+        ..participant(ParticipantKind::Side)
+    });
+    enrolments.analytics.orders.push(ORDER);
+    check_enrolments(&enrolments, DataFormat::ORDER_KEYS, "experiments-4.txt");
+}
+
+#[test]
+fn a_merge_hands_over_counted_orders() {
+    let mut state = MergeHandover::default();
+    state.enrolments.analytics.orders.push(ORDER);
+    let batch = MergeBatch {
+        secondary: "ada".parse().unwrap(),
+        is_first: true,
+        events: Vec::new(),
+        rendered: Vec::new(),
+        state: Some(Arc::new(state)),
+    };
+    let reply = MergeReply::Piece(Arc::new(batch), None);
+    let written = [text(&RowWrite { key: "piece".into(), value: Some(reply.encode()) })];
+    assert_eq!(golden("handover-with-orders-1.txt", &written), written);
+    assert_eq!(MergeReply::decode(&reply.encode()), Ok(reply));
 }
 
 #[test]

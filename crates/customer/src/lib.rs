@@ -75,7 +75,7 @@ pub use render_inputs::RenderInputs;
 pub use response::{
     CommandResponse, DeliveryPermit, DeliveryPlan, EventRejection, HttpCall, IngestVerdict, PermitResponse,
 };
-pub use state::analytics::{AnalyticsState, Stopwatch};
+pub use state::analytics::{AnalyticsState, CountedOrder, Stopwatch};
 pub use state::enrolment::{Enrolment, StepDeparture, StepPosition};
 pub use state::enrolments::{Enrolments, ExposureKey, LastRun, OpenGoal, RunKey};
 pub use state::experiments::{
@@ -84,7 +84,7 @@ pub use state::experiments::{
 pub use state::head::CustomerHead;
 pub use state::identity::{AliasSeal, CustomerIdentity, MergeCause, MergeClaim, MergeHandover, RefusedMerge};
 pub use state::marks::{RetentionMark, RetentionMarks};
-pub use state::participant::{Participant, ParticipantKind};
+pub use state::participant::{Participant, ParticipantKind, ParticipantOwner};
 pub use state::run_counts::RunCounts;
 pub use state::segments::{SegmentMemberChange, SegmentMemberships};
 pub use state::timers::ArmedTimers;

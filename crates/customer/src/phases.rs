@@ -5,7 +5,7 @@
 //! emitted event causes another pass. Finally, `finish` applies retention and arms the timers.
 
 pub(crate) mod arm_timers;
-pub(crate) mod attribution;
+mod attribution;
 mod digest_items;
 pub(crate) mod enrolments;
 pub(crate) mod entries;
@@ -17,6 +17,7 @@ pub(crate) mod fire_timers;
 pub(crate) mod goals;
 pub(crate) mod measures;
 pub(crate) mod migration;
+pub(crate) mod missed_events;
 pub(crate) mod participants;
 pub(crate) mod pass;
 pub(crate) mod patterns;

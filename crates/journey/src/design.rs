@@ -1,9 +1,11 @@
-//! The *design* of an experiment: a hash of the parts of a journey that it tests. A verdict uses only the results of
-//! the current design.
+//! The *design* of an experiment: a hash of the parts of a journey or policy that it tests. A verdict uses only the
+//! results of the current design.
 //!
 //! The hashes are stored, so their computation must not change.
 
+use baton_governance::PolicyTrial;
 use baton_model::taxonomy::Taxonomy;
+use baton_model::text_id::PolicyId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::digest::DocumentDigest;
@@ -66,6 +68,13 @@ impl Journey {
         (self.holdout.share > 0.0 && self.design(None) == design)
             || self.splits().any(|(_, split)| split.winner.is_none() && self.design(Some(split)) == design)
     }
+}
+
+/// The design of the trial of a policy.
+pub fn trial_design(policy: &PolicyId, trial: &PolicyTrial) -> u64 {
+    [policy.as_str(), "trial", &trial.design_key()]
+        .iter()
+        .fold(0, |hash, text| xxh3_64_with_seed(text.as_bytes(), hash))
 }
 
 /// Removes the fields with these names, at any depth.

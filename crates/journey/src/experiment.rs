@@ -27,6 +27,12 @@ pub const HELD_OUT: &str = "held_out";
 /// The treatment arm of a hold-out.
 pub const ENTERED: &str = "entered";
 
+/// The control arm of the trial of a policy.
+pub const WAIVED: &str = "waived";
+
+/// The treatment arm of the trial of a policy.
+pub const ENFORCED: &str = "enforced";
+
 /// The customers who are kept out of a journey.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Holdout {

@@ -20,6 +20,8 @@ pub struct Revenue {
     pub orders: EventFilter,
     /// The amount of an order, in its own currency.
     pub value: Expression,
+    /// An expression that has the same value for all copies of an order.
+    pub key: Option<Expression>,
     /// The currency of reports.
     pub currency: String,
     /// The currency of an order, unless it is the property `currency`.
@@ -32,8 +34,8 @@ pub struct Revenue {
     pub grace: SignedDuration,
     /// What reduces the value of an order.
     pub refund: Option<Refund>,
-    /// A hash of all fields except the rates, margin and grace period, which can change without making results
-    /// incomparable.
+    /// A hash of all fields except the rates, the margin and the waiting periods, which can change without making
+    /// results incomparable.
     pub digest: DocumentDigest,
 }
 
@@ -46,4 +48,6 @@ pub struct Refund {
     pub value: Option<Expression>,
     /// An expression that has the same value for an order and its refunds.
     pub key: Option<Expression>,
+    /// How long the daily review waits for refunds.
+    pub return_period: SignedDuration,
 }

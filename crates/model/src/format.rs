@@ -179,6 +179,10 @@ impl DataFormat {
     pub const BLOCKS: Self = Self(9);
     /// Inputs store the format under which they were decided, so that a replay applies the rules of that time.
     pub const INPUT_FORMATS: Self = Self(10);
+    /// An order counts once for its key, and customers store the documents under which their orders were counted.
+    pub const ORDER_KEYS: Self = Self(10);
+    /// The trials of policies have participants, and therefore verdicts.
+    pub const TRIAL_VERDICTS: Self = Self(10);
     /// An entry can name several events.
     pub const ENTRY_EVENTS: Self = Self(10);
     /// Transactional journeys have a reserve above a customer's limits, and without waits they run once for each event.

@@ -25,7 +25,8 @@ pub struct ExperimentCohort {
     pub design: u64,
     /// The version of the journey or fit that had the weights.
     pub version: DefinitionsVersion,
-    /// For a split that adapts, the number of the fit, or 0 for none.
+    /// What else determined the weights. For a split that adapts, it is the number of the fit, or 0 for none. For the
+    /// trial of a policy, it is the waived share in ten-thousandths.
     pub fit: Option<u32>,
     /// For a split that learns by segment, the segment.
     pub group: Option<SegmentId>,

@@ -44,6 +44,7 @@ pub(crate) async fn open(company: &Company) {
 }
 
 /// Some shoppers abandon a cart on Monday. Some order on Tuesday, and a few of those get a refund on Wednesday.
+/// Each order is also imported from the accounts, under another message id.
 pub(crate) async fn trade(company: &mut Company, week: u32) {
     let earlier_reminders = company.providers.deliveries_of("cart-reminder").len();
     let browsing = choose_shoppers(company);
@@ -52,14 +53,17 @@ pub(crate) async fn trade(company: &mut Company, week: u32) {
     let reminders = company.providers.deliveries_of("cart-reminder").split_off(earlier_reminders);
 
     let mut orders = Vec::new();
+    let mut imported = Vec::new();
     let mut refunds = Vec::new();
     for shopper in choose_shoppers(company) {
         let cents = 500 + u32::try_from(company.rng.below(9_000)).unwrap();
         let tea = company.rng.choose(&TEAS);
         let order = json!({"order_id": format!("{shopper}-{week}"), "total": f64::from(cents) / 100.0, "tea": tea});
         orders.push(company.event(shopper, "Order Completed", &order));
-        company.ledger.orders += 1;
-        company.ledger.order_total += cents;
+        imported.push(pb::Event { historical: true, ..company.event(shopper, "Order Completed", &order) });
+        // The export has both events, but they count as revenue once.
+        company.ledger.orders += 2;
+        company.ledger.order_total += 2 * cents;
         if company.rng.once_in(4) {
             refunds.push(company.event(shopper, "Order Refunded", &order));
         } else if reminders.iter().any(|reminder| reminder.customer == shopper) {
@@ -69,6 +73,7 @@ pub(crate) async fn trade(company: &mut Company, week: u32) {
     // The shop's queue delivers each order twice.
     company.ingest(orders.clone()).await;
     company.ingest(orders).await;
+    company.ingest(imported).await;
     company.advance_hours(24).await;
     company.ingest(refunds).await;
 }

@@ -1,7 +1,7 @@
 //! The results of the trials of policies.
 
 use baton_jobs::results::experiments;
-use baton_jobs::results::participants::{ParticipantCounts, selection};
+use baton_jobs::results::participants::{AwaitedEvents, ParticipantCounts, selection};
 use baton_jobs::unknown_id_error;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
@@ -50,7 +50,7 @@ impl InsightService {
                         ParticipantCounts::read(
                             &StatsReader::new(records)?,
                             &scope,
-                            &selection(None, None, &calendar),
+                            &selection(None, None, AwaitedEvents::Orders, &calendar),
                             &calendar,
                         )
                     });

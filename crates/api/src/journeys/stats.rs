@@ -6,7 +6,7 @@ use std::num::NonZeroU32;
 use std::ops::Range;
 use std::sync::Arc;
 
-use baton_jobs::results::participants::{ParticipantCounts, selection};
+use baton_jobs::results::participants::{AwaitedEvents, ParticipantCounts, selection};
 use baton_jobs::results::{experiments, verdicts};
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::format::DataFormat;
@@ -76,7 +76,7 @@ impl JourneyService {
         deadline: CallDeadline,
         request: &pb::StatsRequest,
     ) -> Result<pb::StatsResponse, RpcError> {
-        let here = self.stats_here(parse(request)?, request.limit_experiments);
+        let here = self.stats_here(parse(request)?, request);
         let there = |channel, request| async move {
             JourneyServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).stats(request).await
         };
@@ -86,7 +86,12 @@ impl JourneyService {
         Ok(sum)
     }
 
-    async fn stats_here(&self, mut query: StatsQuery, limit_experiments: bool) -> Result<pb::StatsResponse, RpcError> {
+    async fn stats_here(
+        &self,
+        mut query: StatsQuery,
+        request: &pb::StatsRequest,
+    ) -> Result<pb::StatsResponse, RpcError> {
+        let limit_experiments = request.limit_experiments;
         let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
         let is_newer = is_sliced || query.combined || limit_experiments;
         self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
@@ -100,7 +105,8 @@ impl JourneyService {
         }
         let calendar = self.customers.calendar();
         let days = days_of(&query, &calendar).filter(|_| limit_experiments);
-        let selection = selection(journey.as_ref().map(|(_, journey)| &**journey), days, &calendar);
+        let awaited = if request.await_refunds { AwaitedEvents::OrdersAndRefunds } else { AwaitedEvents::Orders };
+        let selection = selection(journey.as_ref().map(|(_, journey)| &**journey), days, awaited, &calendar);
         let led = self.customers.led();
         let inputs = Arc::new((query.clone(), calendar.clone(), selection));
         let reads = led.iter().map(|served| {

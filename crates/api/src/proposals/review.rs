@@ -74,22 +74,27 @@ impl ProposalService {
         document: DocumentView,
         ever: pb::Figures,
     ) -> Result<JourneyResults, RpcError> {
-        let stats = async |by: pb::Dimension, days| {
-            let request =
-                pb::StatsRequest { journey: document.id.clone(), by: vec![by.into()], days, ..Default::default() };
+        let stats = async |by: &[pb::Dimension], await_refunds| {
+            let by = by.iter().map(|dimension| (*dimension).into()).collect();
+            let request = pb::StatsRequest { journey: document.id.clone(), by, await_refunds, ..Default::default() };
             self.insights.0.stats_across_shards(deadline, &request).await
         };
-        let has_experiments = ever.entered > 0 && !journey.experiments().is_empty();
-        let experiments =
-            if has_experiments { stats(pb::Dimension::Segment, 0).await?.experiments } else { Vec::new() };
+        let mut experiments = Vec::new();
+        let mut latest = pb::StatsResponse::default();
+        if ever.entered > 0 && !journey.experiments().is_empty() {
+            experiments = stats(&[pb::Dimension::Segment], true).await?.experiments;
+            latest = stats(&[pb::Dimension::Version, pb::Dimension::Variant, pb::Dimension::Channel], false).await?;
+        }
         let is_triggered = ever.entered > 0 && journey.entry.schedule.is_none();
-        let days = if is_triggered { stats(pb::Dimension::Day, UNUSED_DAYS).await?.rows } else { Vec::new() };
+        let days = if is_triggered { stats(&[pb::Dimension::Day], false).await?.rows } else { Vec::new() };
         Ok(JourneyResults {
             journey: Arc::clone(journey),
             awaits_fit: self.store().newest().current().unfitted_entry_scores(journey).next().is_some(),
             insight: journey_insight(&ever, &experiments, pb::Attribution::LastTouch),
             document,
             experiments,
+            latest_experiments: latest.experiments,
+            variants: latest.rows,
             activity: JourneyActivity::from_rows(days.iter(), self.insights.0.customers.calendar().now),
             all_time: ever,
             quarter: pb::Figures::default(),

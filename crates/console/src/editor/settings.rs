@@ -168,6 +168,7 @@ fn revenue(form: &DocumentForm<'_>) -> Markup {
         div.row {
             (form.name(FieldCodec::Required, "event", "Order event", "events"))
             (form.name(FieldCodec::PropertyName, "value", "Property with the amount", "properties"))
+            (form.name(FieldCodec::PropertyName, "key", "Property with the order id", "properties"))
         }
         div.row {
             (form.text(FieldCodec::Required, "currency", "Currency, such as EUR"))
@@ -178,8 +179,9 @@ fn revenue(form: &DocumentForm<'_>) -> Markup {
         div.row {
             (form.name(FieldCodec::Optional, "refund.event", "Refund event", "events"))
             (form.name(FieldCodec::PropertyName, "refund.value", "Property with the refund", "properties"))
-            (form.name(FieldCodec::PropertyName, "refund.key", "Property with the order id", "properties"))
+            (form.name(FieldCodec::PropertyName, "refund.key", "Property with the refunded order’s id", "properties"))
+            (form.duration("refund.within", "Return period"))
         }
-        (form.unshown_fields("", "kind id event value currency margin grace refund"))
+        (form.unshown_fields("", "kind id event value key currency margin grace refund"))
     }
 }

@@ -15,6 +15,7 @@ mod merging;
 mod order;
 mod resend_and_replay;
 mod retention;
+mod revenue;
 mod template_samples;
 mod unaffected;
 mod unsigned;

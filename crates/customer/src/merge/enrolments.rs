@@ -20,12 +20,9 @@ use jiff::Timestamp;
 
 use crate::phases::enrolments::in_priority_order;
 use crate::phases::exits::{self, EnrolmentExit};
-use crate::phases::goals::GoalSignal;
 use crate::phases::goals::is_watching;
-use crate::phases::pass::changed_facts::ChangedFacts;
-use crate::phases::{attribution, entries, goals, waits};
+use crate::phases::{entries, missed_events};
 use crate::state::participant::ParticipantKind;
-use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::{Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, MergeHandover, RunCounts, provenance};
 
@@ -41,10 +38,11 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeH
             state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
         let is_theirs = |event: &Arc<StoredEvent>| merged_from(&event.context).is_some_and(|id| ids.contains(id));
         let (their_events, our_events): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_theirs);
-        apply_missed_events(turn, &their_events);
+        let ours_before = Arc::clone(&turn.state.enrolments);
+        missed_events::apply(turn, &our_events, &their_events, &theirs);
         // Swap the secondary's enrolments in for a moment, so that they see the primary's events.
         let ours = replace(turn, theirs);
-        apply_missed_events(turn, &our_events);
+        missed_events::apply(turn, &their_events, &our_events, &ours_before);
         theirs = replace(turn, ours);
     }
     let our_runs = turn.state.enrolments.runs.clone();
@@ -89,28 +87,6 @@ fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> 
     let before = mem::replace(&mut turn.state.enrolments, enrolments);
     turn.state.refresh_live_journeys();
     before
-}
-
-/// Lets one side's exits, goals and waits see the events that were sent under the other id. No step runs in between, so
-/// an order ends a cart journey before any reminder is decided.
-fn apply_missed_events(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
-    let order = in_priority_order(turn);
-    let no_changes = ChangedFacts::new(false, false);
-    for event in missed {
-        let stimulus = Stimulus::Event(Arc::clone(event));
-        let at = event.occurred_at;
-        let mut reached = Vec::new();
-        for &id in &order {
-            let began_earlier = |it: &&Enrolment| it.entered_at.min(it.event.occurred_at) <= at;
-            let Some(enrolment) = turn.enrolment(id).filter(began_earlier) else { continue };
-            let was_on_its_step = enrolment.position.entered_at <= at;
-            reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
-            if !event.historical && exits::check(turn, id, &stimulus, &no_changes).is_continue() && was_on_its_step {
-                waits::check_or_exit(turn, id, &stimulus, &no_changes);
-            }
-        }
-        goals::finish(turn, event, reached, attribution::credit_missed);
-    }
 }
 
 /// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else
@@ -180,8 +156,8 @@ fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
         return;
     }
     exits::exit(turn, id, EnrolmentExit::from_code(ReasonCode::MergedDuplicate, reason.to_string()));
-    // Only the other enrolment may count the conversion.
-    Arc::make_mut(&mut turn.state.enrolments).open_goals.retain(|goal| goal.enrolment != id);
+    // Only the other enrolment may count a conversion. The orders that this one has counted can still be refunded.
+    Arc::make_mut(&mut turn.state.enrolments).open_goals.retain(|goal| goal.enrolment != id || goal.is_reached);
 }
 
 fn merge_counts(ours: &mut Enrolments, theirs: &Enrolments) {

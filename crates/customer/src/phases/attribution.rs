@@ -24,10 +24,11 @@ use crate::turn::Turn;
 pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
     let Some(event) = signal.event().filter(|_| !reached.is_empty()) else { return };
     // An order is worth something even if the goal of the message's journey has no value.
-    let known = reached.iter().find_map(|(_, value)| *value);
+    let known = reached.iter().find_map(|goal| goal.value);
     let fallback =
-        known.or_else(|| revenue::order_value(turn, &*turn.current.revenue.clone()?, event)?.ok()).unwrap_or_default();
-    let mut values: BTreeMap<_, _> = reached.iter().map(|(id, value)| (*id, value.unwrap_or(fallback))).collect();
+        known.or_else(|| revenue::order_value(turn, &*turn.current.revenue.clone()?, signal)?.ok()).unwrap_or_default();
+    let mut values: BTreeMap<_, _> =
+        reached.iter().map(|goal| (goal.enrolled.enrolment, goal.value.unwrap_or(fallback))).collect();
     if signal.is_refund() {
         let others = other_goals(turn, event, reached).filter(|(_, goal)| goal.revenue.is_none());
         values.extend(others.map(|(id, goal)| (id, if goal.value.is_some() { 0.0 } else { fallback })));
@@ -68,7 +69,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
 
 /// Like `credit`, for an event that was sent under another id before a merge. Skips it if it may have credited a
 /// message there.
-pub(crate) fn credit_missed(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
+pub(super) fn credit_missed(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
     if !reached.is_empty() && signal.event().is_some_and(|event| other_goals(turn, event, reached).next().is_none()) {
         credit(turn, signal, reached);
     }
@@ -80,7 +81,12 @@ fn other_goals<'a>(
     event: &'a StoredEvent,
     reached: &'a [ReachedGoal],
 ) -> impl Iterator<Item = (EnrolmentId, &'a Goal)> {
-    let sends = turn.state.ledger.sends().iter().filter(|send| reached.iter().all(|(id, _)| *id != send.enrolment));
+    let sends = turn
+        .state
+        .ledger
+        .sends()
+        .iter()
+        .filter(|send| reached.iter().all(|goal| goal.enrolled.enrolment != send.enrolment));
     sends.filter_map(|send| {
         let journey = turn.current.journeys.get(&send.kind.journey)?;
         let goal = journey.goal.as_ref().filter(|goal| concerns(goal, GoalSignal::Event(event)))?;

@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 
 use baton_model::ids::EnrolmentId;
 
-use super::attribution;
 use super::goals::GoalSignal;
-use super::{event_order, exits, goals, waits};
+use super::{event_order, exits, goals, revenue, waits};
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
@@ -15,8 +14,9 @@ use crate::turn::Turn;
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, changed_facts: &ChangedFacts) {
     let mut reached = Vec::new();
     let mut ended = Vec::new();
+    let goal_event = stimulus.event().filter(|event| !revenue::is_repeated_order(turn, event));
     for id in in_priority_order(turn) {
-        if let Some(event) = stimulus.event() {
+        if let Some(event) = goal_event {
             reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
         }
         let at_risk = stimulus.event().and_then(|event| event_order::with_exit_on(turn, id, event));
@@ -26,8 +26,10 @@ pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, changed_facts: &Ch
             ended.extend(at_risk);
         }
     }
+    if let Some(event) = goal_event {
+        goals::finish(turn, event, reached, None);
+    }
     if let Some(event) = stimulus.event() {
-        goals::finish(turn, event, reached, attribution::credit);
         for enrolment in &ended {
             event_order::enter_ignored_trigger(turn, enrolment, event);
         }

@@ -74,7 +74,9 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
     }
     let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone);
     let held_out = design.waives(turn.id);
-    let until = Some(design.within.after(turn.at, zone));
+    let end = design.within.after(turn.at, zone);
+    participants::join_trial(turn, policy, design, end);
+    let until = Some(end);
     let weighting =
         Arc::new(AssignmentWeighting::Trial { design: design.design_key(), waived: to_parts(design.share) });
     let stratum = Some(TrialStratum { version: DefinitionsVersion(0), weighting, until });
@@ -200,7 +202,7 @@ pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
 }
 
 /// Whether the signal reaches the goal of a policy's trial.
-fn converts_in_trial(
+pub(super) fn converts_in_trial(
     turn: &mut Turn<'_>,
     policy: &PolicyId,
     design: &PolicyTrial,

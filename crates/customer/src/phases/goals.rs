@@ -1,8 +1,12 @@
 //! Detects conversions: signals that reach a journey's goal while an enrolment is live, or within the goal's window
 //! after it has ended. An event counts by the time at which it occurred, and a refund by the time of its order.
+//!
+//! A repeated order reaches no goal, so callers check [`revenue::is_repeated_order`] first.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use baton_journey::definitions::Definitions;
 use baton_journey::goal::{Goal, GoalTrigger};
 use baton_journey::journey::Journey;
 use baton_journey::revenue::LATENESS_MAX;
@@ -18,6 +22,7 @@ use baton_stats::{CounterKind, CounterValue, UnvaluedReason};
 use jiff::Timestamp;
 
 use super::enrolments::in_priority_order;
+use super::missed_events::MissedEvents;
 use super::revenue::RefundShare;
 use super::{attribution, experiments, patterns};
 use super::{participants, revenue};
@@ -55,6 +60,13 @@ impl<'s> GoalSignal<'s> {
 
     pub(super) fn occurred_at(self, turn: &Turn<'_>) -> Timestamp {
         self.event().map_or(turn.at, |event| event.occurred_at)
+    }
+
+    /// The documents under which it counts. For a refund, they are those under which its order was counted.
+    pub(super) fn definitions<'t>(self, turn: &Turn<'t>) -> &'t Definitions {
+        let library = turn.environment.library;
+        let of_order = if let Self::Refund(_, refunded) = self { library.version(refunded.version) } else { None };
+        of_order.unwrap_or(library.current())
     }
 
     /// Whether the signal occurred within a window, and has arrived in time. The start is compared in whole seconds,
@@ -107,24 +119,33 @@ impl GoalConversion {
     }
 }
 
-/// An enrolment whose goal a signal has reached, with the value if there is one.
-pub(crate) type ReachedGoal = (EnrolmentId, Option<f64>);
+/// An enrolment whose goal a signal has reached.
+pub(super) struct ReachedGoal {
+    pub enrolled: EnrolmentRef,
+    /// The journey in the enrolment's version.
+    pub journey: Arc<Journey>,
+    pub key: Option<CorrelationKey>,
+    /// The value, if there is one. It is negative for a refund.
+    pub value: Option<f64>,
+}
 
 /// Checks a delivery report against the goals.
 pub(crate) fn observe_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &[MessageStatus]) {
     let signal = GoalSignal::Statuses(send, statuses);
-    check_enrolment(turn, send.enrolment, signal);
-    check_others(turn, signal, Vec::new());
+    let reached = check_enrolment(turn, send.enrolment, signal).into_iter().collect();
+    settle(turn, signal, reached, None);
 }
 
 /// Checks a historical event against the goals.
 pub(crate) fn observe_historical(turn: &mut Turn<'_>, event: &StoredEvent) {
-    let reached = check_live(turn, GoalSignal::Event(event));
-    finish(turn, event, reached, attribution::credit);
+    if !revenue::is_repeated_order(turn, event) {
+        let reached = check_live(turn, GoalSignal::Event(event));
+        finish(turn, event, reached, None);
+    }
 }
 
 /// Checks a signal against the goal of a live enrolment. Only a revenue goal counts more than once.
-pub(crate) fn check_enrolment(turn: &mut Turn<'_>, id: EnrolmentId, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
+pub(super) fn check_enrolment(turn: &mut Turn<'_>, id: EnrolmentId, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
     let enrolment = turn.enrolment(id)?;
     let journey = turn.journey_of(enrolment)?;
     let is_reached = enrolment.goal_reached;
@@ -139,28 +160,33 @@ pub(crate) fn check_enrolment(turn: &mut Turn<'_>, id: EnrolmentId, signal: Goal
     let watcher =
         GoalWatcher { view: EvaluationView::for_enrolment(&journey, id), enrolment: Some(id), key: key.as_ref() };
     let conversion = converts(turn, watcher, signal)?;
-    let reached = count(turn, enrolled, conversion, signal, is_reached)?;
+    let value = conversion.amount.and_then(Result::ok);
+    count(turn, enrolled.clone(), conversion, signal, is_reached)?;
     turn.enrolment_mut(id)?.goal_reached = true;
-    Some(reached)
+    Some(ReachedGoal { enrolled, journey, key, value })
 }
 
 /// Checks the event against ended enrolments and experiments, credits messages, and applies any resulting refund.
-/// `reached` has the conversions of the live enrolments.
-pub(crate) fn finish(
+/// `reached` has the conversions of the live enrolments. `missed` is set if the event comes from a merge.
+pub(super) fn finish(
     turn: &mut Turn<'_>,
     event: &StoredEvent,
     reached: Vec<ReachedGoal>,
-    credit: fn(&mut Turn<'_>, GoalSignal<'_>, &[ReachedGoal]),
+    missed: Option<&MissedEvents<'_>>,
 ) {
-    let reached = check_others(turn, GoalSignal::Event(event), reached);
-    credit(turn, GoalSignal::Event(event), &reached);
+    let has_reached_live = !reached.is_empty();
+    let counted_before = turn.output.counted.len();
+    settle(turn, GoalSignal::Event(event), reached, missed);
+    if has_reached_live || turn.output.counted.len() > counted_before {
+        revenue::remember_order(turn, event);
+    }
+    let known = |turn: &Turn<'_>| missed.map_or_else(|| revenue::events_up_to(turn, event), MissedEvents::known);
     if is_watching(&turn.state.enrolments)
-        && let Some((order, refunded)) = revenue::find_refund(turn, event)
+        && let Some((order, refunded)) = revenue::find_refund(turn, event, known)
     {
         let signal = GoalSignal::Refund(&order, refunded);
         let reached = check_live(turn, signal);
-        let reached = check_others(turn, signal, reached);
-        credit(turn, signal, &reached);
+        settle(turn, signal, reached, missed);
     }
 }
 
@@ -181,19 +207,45 @@ fn check_live(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<ReachedGoal> {
     in_priority_order(turn).into_iter().filter_map(|id| check_enrolment(turn, id, signal)).collect()
 }
 
+/// Checks a signal against ended enrolments and experiments, and then adds its value to journeys and their messages.
+/// An order counts once in each journey, even if the windows of several enrolments contain it.
+fn settle(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: Vec<ReachedGoal>, missed: Option<&MissedEvents<'_>>) {
+    let reached = check_others(turn, signal, reached);
+    let at = signal.occurred_at(turn);
+    let mut journeys = BTreeSet::new();
+    for goal in &reached {
+        let Some(value) = goal.value else { continue };
+        let is_counted = missed.is_some_and(|missed| missed.was_counted(turn, goal, signal))
+            || (goal.journey.revenue().is_some() && !journeys.insert(&goal.journey.id));
+        if !is_counted {
+            turn.count_enrolment(
+                &goal.enrolled,
+                at,
+                CounterKind::Goal,
+                CounterValue { value, ..CounterValue::default() },
+            );
+        }
+    }
+    if missed.is_some() {
+        attribution::credit_missed(turn, signal, &reached);
+    } else {
+        attribution::credit(turn, signal, &reached);
+    }
+}
+
 /// Checks a signal against ended enrolments and experiments. Returns `reached` with the converted enrolments added.
 fn check_others(turn: &mut Turn<'_>, signal: GoalSignal<'_>, mut reached: Vec<ReachedGoal>) -> Vec<ReachedGoal> {
     let mut index = 0;
     while let Some(ended) = turn.state.enrolments.open_goals.get(index) {
         let mut stays_open = earliest_end(turn) <= ended.until;
         if signal.occurred_at(turn) <= ended.until
-            && reached.iter().all(|(id, _)| *id != ended.enrolment)
+            && reached.iter().all(|goal| goal.enrolled.enrolment != ended.enrolment)
             && let ended = ended.clone()
-            && let Some((reached_goal, is_revenue)) = check_ended(turn, &ended, signal)
+            && let Some(reached_goal) = check_ended(turn, &ended, signal)
         {
+            stays_open = reached_goal.journey.revenue().is_some();
             reached.push(reached_goal);
             Arc::make_mut(&mut turn.state.enrolments).open_goals[index].is_reached = true;
-            stays_open = is_revenue;
         }
         if stays_open {
             index += 1;
@@ -269,7 +321,7 @@ pub(super) fn converts(
     let Some(revenue) = &goal.revenue else {
         return Some(GoalConversion::from_expression(turn, goal.value.as_ref(), view));
     };
-    let mut conversion_value = revenue::order_value(turn, revenue, signal.event()?)?;
+    let mut conversion_value = revenue::order_value(turn, revenue, signal)?;
     if let GoalSignal::Refund(_, RefundShare { share, .. }) = signal {
         conversion_value = Ok(-share * conversion_value.ok()?);
     }
@@ -291,35 +343,46 @@ pub(super) fn concerns(goal: &Goal, signal: GoalSignal<'_>) -> bool {
     }
 }
 
-/// Checks a signal against an ended enrolment's goal. The `bool` is whether it is a revenue goal.
-fn check_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: GoalSignal<'_>) -> Option<(ReachedGoal, bool)> {
+/// Checks a signal against an ended enrolment's goal.
+fn check_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
     let journey = turn.environment.library.version(ended.version)?.journeys.get(&ended.journey)?;
     let goal = journey.goal.as_ref().filter(|goal| concerns(goal, signal))?;
-    let since = ended.since.or_else(|| Some(goal.within?.before(ended.until, &turn.zone_for(journey))))?;
-    if !signal.is_within(turn, since, ended.until) {
+    if !signal.is_within(turn, first_instant(turn, journey, goal, ended)?, ended.until) {
         return None;
     }
     let view = EvaluationView { journey: Some(journey), context: ended.context.as_ref(), ..EvaluationView::default() };
     let conversion =
         converts(turn, GoalWatcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() }, signal)?;
     let enrolled = EnrolmentRef { enrolment: ended.enrolment, journey: ended.journey.clone(), version: ended.version };
-    Some((count(turn, enrolled, conversion, signal, ended.is_reached)?, goal.revenue.is_some()))
+    let value = conversion.amount.and_then(Result::ok);
+    count(turn, enrolled.clone(), conversion, signal, ended.is_reached)?;
+    Some(ReachedGoal { enrolled, journey: Arc::clone(journey), key: ended.key.clone(), value })
+}
+
+/// The first instant at which the goal of an ended enrolment counts.
+pub(super) fn first_instant(turn: &Turn<'_>, journey: &Journey, goal: &Goal, ended: &OpenGoal) -> Option<Timestamp> {
+    ended.since.or_else(|| Some(goal.within?.before(ended.until, &turn.zone_for(journey))))
 }
 
 /// The last instant at which the goal counts; `None` without a limit, and then only while the enrolment is live.
-fn last_instant(turn: &Turn<'_>, journey: &Journey, goal: &Goal, entered_at: Timestamp) -> Option<Timestamp> {
+pub(super) fn last_instant(
+    turn: &Turn<'_>,
+    journey: &Journey,
+    goal: &Goal,
+    entered_at: Timestamp,
+) -> Option<Timestamp> {
     let within = goal.within.as_ref()?;
     Some(within.after(entered_at, &turn.zone_for(journey)))
 }
 
-/// Counts the value, and the goal unless it `is_reached` already. An enrolment without an order has nothing to refund.
+/// Counts the goal unless it `is_reached` already. Returns `None` for a refund if the enrolment has had no order.
 fn count(
     turn: &mut Turn<'_>,
     enrolled: EnrolmentRef,
     conversion: GoalConversion,
     signal: GoalSignal<'_>,
     is_reached: bool,
-) -> Option<ReachedGoal> {
+) -> Option<()> {
     let GoalConversion { value, amount: conversion_value } = conversion;
     let cause = match signal {
         _ if is_reached => None,
@@ -328,21 +391,16 @@ fn count(
         GoalSignal::Refund(..) => return None,
     };
     let at = signal.occurred_at(turn);
-    let reached = (enrolled.enrolment, conversion_value.and_then(Result::ok));
-    let amount = CounterValue {
-        count: (!is_reached).into(),
-        value: reached.1.unwrap_or_default(),
-        last_customer: Some(turn.id.clone()),
-    };
-    turn.count_enrolment(&enrolled, at, CounterKind::Goal, amount);
     let lacks_value = matches!(signal, GoalSignal::Refund(_, refunded) if refunded.lacks_value);
     if let Some(reason) = conversion_value.and_then(Result::err).or(lacks_value.then_some(UnvaluedReason::MissingValue))
     {
         turn.count_enrolment(&enrolled, at, CounterKind::Unvalued(reason), CounterValue::from_count(1));
     }
     if let Some(cause) = cause {
+        let amount = CounterValue { last_customer: Some(turn.id.clone()), ..CounterValue::from_count(1) };
+        turn.count_enrolment(&enrolled, at, CounterKind::Goal, amount);
         experiments::convert_enrolment(turn, enrolled.enrolment);
         turn.record(DecisionOutcome::GoalReached { enrolled, value }, vec![check("goal", true, cause)], None);
     }
-    Some(reached)
+    Some(())
 }

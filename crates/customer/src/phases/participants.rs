@@ -6,21 +6,26 @@
 
 use std::sync::Arc;
 
-use baton_journey::experiment::{ENTERED, HELD_OUT};
+use baton_governance::PolicyTrial;
+use baton_journey::design::trial_design;
+use baton_journey::experiment::{ENFORCED, ENTERED, HELD_OUT, WAIVED};
 use baton_journey::journey::Journey;
 use baton_journey::step::split::{SplitStep, SplitUnit};
+use baton_learning::to_parts;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
-use baton_model::text_id::CorrelationKey;
+use baton_model::text_id::{CorrelationKey, PolicyId};
 use baton_model::value::EncodedFields;
 use baton_stats::{
     AssignmentWeighting, CounterValue, ExperimentCohort, ObservationHorizon, ParticipantStat, VariantRef,
 };
+use jiff::Timestamp;
 
-use super::experiments::{VariantAllocation, compared_segments, experiments_mut};
+use super::experiments::{VariantAllocation, compared_segments, converts_in_trial, experiments_mut};
 use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
+use crate::CountedOrder;
 use crate::state::experiments::{ExperimentState, TrialStratum};
-use crate::state::participant::{Participant, ParticipantKind};
+use crate::state::participant::{Participant, ParticipantKind, ParticipantOwner};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
@@ -104,6 +109,34 @@ pub(super) fn join_split(
     join(turn, entry, ArmAllocation { version: enrolment.version, cohort, arm: &variant.id, kind, chance })
 }
 
+/// Adds a customer who is new to the trial of a policy, and whose window ends at `until`.
+pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId, trial: &PolicyTrial, until: Timestamp) {
+    if !turn.supports(DataFormat::TRIAL_VERDICTS) || !make_room(turn) {
+        return;
+    }
+    let (arm, chance) = if trial.waives(turn.id) { (WAIVED, trial.share) } else { (ENFORCED, 1.0 - trial.share) };
+    let cohort = ExperimentCohort {
+        fit: Some(to_parts(trial.share)),
+        ..cohort(trial_design(policy, trial), DefinitionsVersion(0), None)
+    };
+    let participant = Participant {
+        owner: ParticipantOwner::Policy(policy.clone()),
+        version: turn.current.version,
+        cohort,
+        arm: arm.to_owned(),
+        kind: ParticipantKind::Side,
+        segments: Vec::new(),
+        since: turn.at,
+        until,
+        enrolment: None,
+        entries: Vec::new(),
+        converted: false,
+        value: 0.0,
+        total: None,
+    };
+    add(turn, participant, chance);
+}
+
 /// Counts the value of a conversion or refund for each participant whom it concerns.
 pub(super) fn watch(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
     if turn.state.enrolments.experiments.participants.is_empty() {
@@ -119,21 +152,13 @@ pub(super) fn watch(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
 }
 
 fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<Participant> {
-    let library = turn.environment.library;
     let at = signal.occurred_at(turn);
     let is_in_first_window = at <= participant.until;
-    let continues = participant.continues(library, at);
+    let continues = participant.continues(signal.definitions(turn), at);
     if !(is_in_first_window || continues) || !signal.is_within(turn, participant.since, at.max(participant.until)) {
         return None;
     }
-    let pinned = || library.version(participant.version)?.journeys.get(&participant.journey);
-    let journey = participant.running_journey(library, at).or_else(pinned)?;
-    let GoalConversion { amount: conversion_value, .. } =
-        participant.entries.iter().rev().find_map(|(key, context)| {
-            let view =
-                EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
-            goals::converts(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
-        })?;
+    let conversion_value = converts(turn, participant, signal)?.amount;
     let mut next = participant.clone();
     let mut count =
         |horizon, statistic, amount| turn.output.counted.extend(participant.facts(horizon, at, statistic, amount));
@@ -161,18 +186,35 @@ fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_
     Some(next)
 }
 
+/// Whether the signal reaches the goal of the participant's experiment.
+fn converts(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<GoalConversion> {
+    let library = turn.environment.library;
+    let id = match &participant.owner {
+        ParticipantOwner::Journey(id) => id,
+        ParticipantOwner::Policy(id) => {
+            let trial = library.version(participant.version)?.policies.get(id)?.trial.as_ref()?;
+            return converts_in_trial(turn, id, trial, signal);
+        }
+    };
+    let running = participant.running_journey(signal.definitions(turn), signal.occurred_at(turn));
+    let journey = running.or_else(|| library.version(participant.version)?.journeys.get(id))?;
+    participant.entries.iter().rev().find_map(|(key, context)| {
+        let view = EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
+        goals::converts(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
+    })
+}
+
 fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocation<'_>) -> Option<()> {
     let ArmAllocation { version, cohort, arm, kind, chance } = allocation;
     let journey = entry.journey;
     let window = journey.window().filter(|_| turn.environment.settings.format >= DataFormat::REVENUE)?;
-    forget_finished(turn);
-    if turn.state.enrolments.experiments.participants.len() >= ExperimentState::PARTICIPANTS_MAX {
+    if !make_room(turn) {
         return None;
     }
     let has_value = journey.has_event_goal() && journey.goal.as_ref()?.value.is_some();
     let at_entry = |id| turn.state.enrolments.analytics.segments_of(id).to_vec();
     let participant = Participant {
-        journey: journey.id.clone(),
+        owner: ParticipantOwner::Journey(journey.id.clone()),
         version,
         cohort,
         arm: arm.to_owned(),
@@ -186,6 +228,18 @@ fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocati
         value: 0.0,
         total: (has_value && journey.allows_reentry() && kind != ParticipantKind::Enrolment).then_some(0.0),
     };
+    add(turn, participant, chance);
+    Some(())
+}
+
+/// Forgets the participants that are finished, and returns whether there is room for another.
+fn make_room(turn: &mut Turn<'_>) -> bool {
+    forget_finished(turn);
+    turn.state.enrolments.experiments.participants.len() < ExperimentState::PARTICIPANTS_MAX
+}
+
+/// Stores and counts a new participant, who got their arm with this `chance`.
+fn add(turn: &mut Turn<'_>, participant: Participant, chance: f64) {
     let unit = CounterValue { value: chance, ..CounterValue::from_count(1) };
     for horizon in
         [ObservationHorizon::FirstWindow].into_iter().chain(participant.total.map(|_| ObservationHorizon::Continuous))
@@ -193,7 +247,6 @@ fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocati
         turn.output.counted.extend(participant.facts(horizon, turn.at, ParticipantStat::Units, unit.clone()));
     }
     experiments_mut(turn).participants.push(participant);
-    Some(())
 }
 
 /// Notes a further entry, and returns whether the customer takes part already.
@@ -205,7 +258,7 @@ fn reenter(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, design: u64) -> bool
     };
     let participant = &all[index];
     if entry.enrolment.is_some_and(|id| participant.enrolment != Some(id))
-        && participant.continues(turn.environment.library, turn.at)
+        && participant.continues(&turn.current, turn.at)
     {
         turn.output.counted.extend(participant.facts(
             ObservationHorizon::FirstWindow,
@@ -270,12 +323,20 @@ fn split_of<'j>(journey: &'j Journey, variant: &VariantRef) -> Option<&'j SplitS
 fn forget_finished(turn: &mut Turn<'_>) {
     let library = turn.environment.library;
     let earliest = goals::earliest_end(turn);
+    let enrolments = Arc::clone(&turn.state.enrolments);
     let is_needed = |participant: &Participant| {
         let may_return =
-            || participant.running_journey(library, earliest).is_some_and(|journey| journey.allows_reentry());
-        earliest <= participant.until || (participant.kind != ParticipantKind::Enrolment && may_return())
+            || participant.running_journey(library.current(), earliest).is_some_and(|journey| journey.allows_reentry());
+        // A roll-out ends the observation, but the orders before it can still be refunded.
+        let may_be_refunded = |order: &CountedOrder| {
+            earliest <= order.occurred_at
+                && library.version(order.version).is_some_and(|then| participant.continues(then, order.occurred_at))
+        };
+        earliest <= participant.until
+            || (participant.kind != ParticipantKind::Enrolment && may_return())
+            || enrolments.analytics.orders.iter().any(may_be_refunded)
     };
-    if !turn.state.enrolments.experiments.participants.iter().all(is_needed) {
+    if !enrolments.experiments.participants.iter().all(is_needed) {
         experiments_mut(turn).participants.retain(is_needed);
     }
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::ids::{EnrolmentId, SendId};
+use baton_model::history::StoredEvent;
+use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::text_id::{CorrelationKey, MeasureId, SegmentId};
 use jiff::Timestamp;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The part of the enrolments section that only statistics read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -16,6 +18,25 @@ pub struct AnalyticsState {
     pub stopwatches: BTreeMap<(MeasureId, Option<CorrelationKey>), Stopwatch>,
     /// The links that were clicked in each message, oldest first.
     pub clicks: Vec<(SendId, String)>,
+    /// The orders that a refund may take back, in the order in which they occurred.
+    pub orders: Vec<CountedOrder>,
+}
+
+/// An order that was added to statistics. Its refunds are counted under the same documents, whatever has changed since.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CountedOrder {
+    /// The hash of its message id.
+    pub message_id_hash: u64,
+    /// When it occurred.
+    pub occurred_at: Timestamp,
+    /// The documents under which it was counted.
+    pub version: DefinitionsVersion,
+}
+
+impl CountedOrder {
+    pub(crate) fn new(order: &StoredEvent, version: DefinitionsVersion) -> Self {
+        Self { message_id_hash: message_id_hash(order), occurred_at: order.occurred_at, version }
+    }
 }
 
 /// The start of a duration.
@@ -34,6 +55,8 @@ impl AnalyticsState {
     pub const STOPWATCHES_MAX: usize = 500;
     /// The most clicks. A further click on an evicted link is counted again.
     pub const CLICKS_MAX: usize = 50;
+    /// The most orders. The oldest is evicted first, and its refunds are then counted under the newest documents.
+    pub const ORDERS_MAX: usize = 100;
 
     /// The compared segments that an enrolment began in.
     pub fn segments_of(&self, enrolment: EnrolmentId) -> &[SegmentId] {
@@ -43,6 +66,24 @@ impl AnalyticsState {
     /// Whether a click on that link of a message was counted.
     pub fn has_clicked(&self, send: SendId, link: &str) -> bool {
         self.clicks.iter().any(|(id, known)| *id == send && known == link)
+    }
+
+    /// The documents under which an order was counted, if that is known.
+    pub(crate) fn version_of(&self, order: &StoredEvent) -> Option<DefinitionsVersion> {
+        let identity = (message_id_hash(order), order.occurred_at);
+        self.orders
+            .iter()
+            .find(|known| (known.message_id_hash, known.occurred_at) == identity)
+            .map(|known| known.version)
+    }
+
+    /// Remembers an order. Of two entries for the same order, the earlier one applies.
+    pub(crate) fn add_order(&mut self, order: CountedOrder) {
+        let position = self.orders.partition_point(|known| known.occurred_at <= order.occurred_at);
+        self.orders.insert(position, order);
+        if self.orders.len() > Self::ORDERS_MAX {
+            self.orders.remove(0);
+        }
     }
 
     /// Adds what a merged customer had, as far as there is room. Of two stopwatches for the same thing, this customer's
@@ -55,5 +96,12 @@ impl AnalyticsState {
         {
             self.stopwatches.entry(key.clone()).or_insert(*stopwatch);
         }
+        for order in &theirs.orders {
+            self.add_order(*order);
+        }
     }
+}
+
+fn message_id_hash(event: &StoredEvent) -> u64 {
+    xxh3_64(event.message_id.as_str().as_bytes())
 }

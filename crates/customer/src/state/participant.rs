@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
+use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
-use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
-use baton_model::text_id::{CorrelationKey, JourneyId, SegmentId};
+use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId, SegmentId};
 use baton_model::value::EncodedFields;
 use baton_stats::{
     AssignmentWeighting, CounterDelta, CounterKey, CounterKind, CounterValue, ExperimentCohort, ObservationHorizon,
@@ -21,13 +21,13 @@ use jiff::tz::TimeZone;
 /// again after each change of design, and follows them through further entries.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Participant {
-    /// The journey.
-    pub journey: JourneyId,
+    /// The journey or policy that has the experiment.
+    pub owner: ParticipantOwner,
     /// The documents under which they joined.
     pub version: DefinitionsVersion,
     /// The group that got its arms under the same design and weights.
     pub cohort: ExperimentCohort,
-    /// The id of the variant, or the side of the hold-out.
+    /// The id of the variant, or the side of the hold-out or trial.
     pub arm: String,
     /// What was given the arm.
     pub kind: ParticipantKind,
@@ -49,10 +49,32 @@ pub struct Participant {
     pub total: Option<f64>,
 }
 
+/// The document that has a participant's experiment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ParticipantOwner {
+    /// A journey with a hold-out or an A/B test.
+    Journey(JourneyId),
+    /// A policy with a trial.
+    Policy(PolicyId),
+}
+
+impl ParticipantOwner {
+    pub(crate) fn journey(&self) -> Option<&JourneyId> {
+        if let Self::Journey(journey) = self { Some(journey) } else { None }
+    }
+
+    fn scope(&self) -> StatsScope {
+        match self {
+            Self::Journey(journey) => StatsScope::Journey(journey.clone()),
+            Self::Policy(policy) => StatsScope::Policy(policy.clone()),
+        }
+    }
+}
+
 /// What was given an arm, which decides whether further entries keep it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParticipantKind {
-    /// The customer, by a hold-out.
+    /// The customer, by a hold-out or the trial of a policy.
     Side,
     /// The customer, by a split.
     Customer,
@@ -64,22 +86,18 @@ impl Participant {
     /// The most entries that are remembered. The oldest is evicted first.
     pub(crate) const ENTRIES_MAX: usize = 8;
 
-    /// The current journey, if it still tests this design, and could be entered less than a window before `at`.
-    pub(crate) fn running_journey<'l>(
-        &self,
-        library: &'l DefinitionsLibrary,
-        at: Timestamp,
-    ) -> Option<&'l Arc<Journey>> {
-        let journey = library.current().journeys.get(&self.journey)?;
+    /// The journey in `definitions`, if it tests this design, and could be entered less than a window before `at`.
+    pub(crate) fn running_journey<'d>(&self, definitions: &'d Definitions, at: Timestamp) -> Option<&'d Arc<Journey>> {
+        let journey = definitions.journeys.get(self.owner.journey()?)?;
         let entered = at.checked_sub(self.until.duration_since(self.since)).ok()?;
         (journey.is_testing(self.cohort.design) && !journey.valid.has_ended(entered, &TimeZone::UTC)).then_some(journey)
     }
 
-    /// Whether what happens at `at` belongs to the continuous observation.
-    pub(crate) fn continues(&self, library: &DefinitionsLibrary, at: Timestamp) -> bool {
+    /// Whether what happens at `at` belongs to the continuous observation, under these `definitions`.
+    pub(crate) fn continues(&self, definitions: &Definitions, at: Timestamp) -> bool {
         self.total.is_some()
             && (at <= self.until
-                || (self.kind != ParticipantKind::Enrolment && self.running_journey(library, at).is_some()))
+                || (self.kind != ParticipantKind::Enrolment && self.running_journey(definitions, at).is_some()))
     }
 
     /// Returns the increments to statistics for something that happened at `at`: one for the arm, and one for each
@@ -93,7 +111,7 @@ impl Participant {
     ) -> impl Iterator<Item = CounterDelta> {
         let weighting = Arc::new(AssignmentWeighting::Arm { cohort: self.cohort.clone(), name: self.arm.clone() });
         [None].into_iter().chain(self.segments.iter().cloned().map(Some)).map(move |segment| CounterDelta {
-            subject: StatsSubject { scope: StatsScope::Journey(self.journey.clone()), version: self.cohort.version },
+            subject: StatsSubject { scope: self.owner.scope(), version: self.cohort.version },
             at: Some(if horizon == ObservationHorizon::Continuous { at } else { self.until }),
             key: CounterKey {
                 segment,

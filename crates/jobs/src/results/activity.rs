@@ -14,6 +14,9 @@ const EXPECTED_MIN: u64 = 15;
 /// A trigger is silent after so many whole days at the earliest, which is longer than a weekend.
 const SILENT_DAYS_MIN: usize = 3;
 
+/// A pause is compared with the entries of so many days before it.
+const USUAL_DAYS: usize = 90;
+
 /// Entries are examined in runs of so many days, for large and small journeys.
 const RUNS: [usize; 5] = [1, 4, 7, 14, 28];
 
@@ -41,14 +44,15 @@ impl JourneyActivity {
         activity
     }
 
-    /// The whole days since the last entry, if the journey was entered regularly and has never paused for nearly as
-    /// long.
+    /// The whole days since the last entry, if the journey was entered regularly before that and did not pause for
+    /// nearly as long. Once a trigger is silent, it stays so until the next entry.
     pub fn silent_days(&self) -> Option<usize> {
-        let active: Vec<_> = (0..self.entries.len()).filter(|day| self.entries[*day] > 0).collect();
-        let [first, _, .., last] = active[..] else { return None };
+        let last = self.entries.iter().rposition(|entries| *entries > 0)?;
+        let active: Vec<_> = (last.saturating_sub(USUAL_DAYS)..=last).filter(|day| self.entries[*day] > 0).collect();
+        let [first, _, .., _] = active[..] else { return None };
         let silent = self.entries.len().checked_sub(last + 2)?;
         let longest = active.windows(2).map(|pair| pair[1] - pair[0] - 1).max()?;
-        let expected = self.entries.iter().sum::<u64>() * silent as u64 / (last - first + 1) as u64;
+        let expected = sum(&self.entries[first..]) * silent as u64 / (last - first + 1) as u64;
         (silent >= longest + SILENT_DAYS_MIN && expected >= EXPECTED_MIN).then_some(silent)
     }
 

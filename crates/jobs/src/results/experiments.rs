@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_governance::PolicyTrial;
-use baton_journey::experiment::{self, ExperimentStratum, HELD_OUT, VerdictObstacle};
+use baton_journey::design::trial_design;
+use baton_journey::experiment::{self, ENFORCED, ExperimentStratum, HELD_OUT, VerdictObstacle, WAIVED};
 use baton_journey::goal;
 use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
@@ -22,7 +23,7 @@ use super::verdicts;
 use crate::string_or_empty;
 
 /// The groups of the trial of a policy, the control first.
-const TRIAL_ARMS: [&str; 2] = ["waived", "enforced"];
+const TRIAL_ARMS: [&str; 2] = [WAIVED, ENFORCED];
 
 /// The counts of the experiments of a journey as it has been since `version`. [`judge`] completes them.
 pub fn experiments(
@@ -165,16 +166,18 @@ pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &ParticipantC
         share: *share,
         ..Default::default()
     };
-    pb::Experiment {
+    let mut counted = pb::Experiment {
         policy: policy.to_string(),
         name: format!("trial {policy}"),
         seed: trial.seed.clone(),
-        outcome: "conversion".to_owned(),
+        outcome: if trial.value.is_some() { "value" } else { "conversion" }.to_owned(),
         closed_windows_only: true,
         arms: TRIAL_ARMS.into_iter().zip(&stratum.arms).map(arm).collect(),
         periods,
         ..Default::default()
-    }
+    };
+    verdicts::prepare_trial(&mut counted, trial, &participants.evidence.for_design(trial_design(policy, trial), None));
+    counted
 }
 
 fn arm_from_pb(&pb::ArmCounts { share, units, goals, value, value_squares, cost, .. }: &pb::ArmCounts) -> ArmTotals {
@@ -244,6 +247,12 @@ pub fn judge(experiment: &mut pb::Experiment) {
     total(experiment);
     let looks = if experiment.segment.is_empty() { 1 } else { experiment.segment_count.max(1) as usize };
     verdicts::judge(experiment, looks);
+    compare_first_windows(experiment, looks);
+}
+
+/// Fills the lifts and the `finding` that each arm has beside its verdict. They ignore costs, so no decision may depend
+/// on them.
+fn compare_first_windows(experiment: &mut pb::Experiment, looks: usize) {
     let pb::Experiment { arms, periods, obstacle, outcome, .. } = experiment;
     if !obstacle.is_empty() {
         return arms.iter_mut().skip(1).for_each(|arm| arm.finding.clone_from(obstacle));

@@ -5,12 +5,13 @@ use std::ops::Range;
 
 use baton_journey::journey::Journey;
 use baton_model::ids::DefinitionsVersion;
+use baton_model::span::CalendarSpan;
 use baton_stats::{
     CounterKind, CounterMap, DaySelection, ExperimentEvidence, StatsCalendar, StatsDepth, StatsPeriod, StatsScope,
 };
 use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
-use jiff::ToSpan;
 use jiff::civil::Date;
+use jiff::{SignedDuration, ToSpan};
 
 /// The statistics of the experiments of a journey or policy.
 #[derive(Default)]
@@ -22,26 +23,43 @@ pub struct ParticipantCounts {
     pub(super) evidence: ExperimentEvidence,
 }
 
+/// Which late events a selection waits for after a window has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AwaitedEvents {
+    /// The orders that arrive within the grace period.
+    Orders,
+    /// Those orders, and the refunds within the return period.
+    OrdersAndRefunds,
+}
+
 /// Selects what to collect for a journey, or for a policy if `journey` is `None`. Without `days`, it covers all time.
-pub fn selection(journey: Option<&Journey>, days: Option<Range<Date>>, calendar: &StatsCalendar) -> DaySelection {
-    let (window, grace) = journey.map(window_and_grace).unwrap_or_default();
+pub fn selection(
+    journey: Option<&Journey>,
+    days: Option<Range<Date>>,
+    awaited: AwaitedEvents,
+    calendar: &StatsCalendar,
+) -> DaySelection {
+    let wait = journey.map_or(0, |journey| waiting_days(journey, awaited));
     DaySelection {
         days,
-        window: i64::from(window).days(),
-        open_from: calendar.day(calendar.now).saturating_sub(i64::from(grace).days()),
+        window: i64::from(window_days(journey.and_then(Journey::window))).days(),
+        open_from: calendar.day(calendar.now).saturating_sub(i64::from(wait).days()),
     }
 }
 
-/// Returns the journey's observation window and grace period, in whole days.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "both are positive, and the cast saturates"
-)]
-pub(super) fn window_and_grace(journey: &Journey) -> (u16, u16) {
-    let window = journey.window().map_or(0.0, |window| window.nominal_seconds());
-    let grace = journey.revenue().map_or(0.0, |revenue| revenue.grace.as_secs_f64());
-    ((window / 86_400.0).round() as u16, (grace / 86_400.0).ceil() as u16)
+/// Returns the length of an observation window in whole days, or 0 if there is none.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and the cast saturates")]
+pub(super) fn window_days(window: Option<CalendarSpan>) -> u16 {
+    (window.map_or(0.0, |window| window.nominal_seconds()) / 86_400.0).round() as u16
+}
+
+/// Returns for how many whole days the journey's results wait after a window has ended.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and the cast saturates")]
+pub(super) fn waiting_days(journey: &Journey, awaited: AwaitedEvents) -> u16 {
+    let Some(revenue) = journey.revenue() else { return 0 };
+    let refund = revenue.refund.as_ref().filter(|_| awaited == AwaitedEvents::OrdersAndRefunds);
+    let wait = revenue.grace.max(refund.map_or(SignedDuration::ZERO, |refund| refund.return_period));
+    (wait.as_secs_f64() / 86_400.0).ceil() as u16
 }
 
 impl ParticipantCounts {

@@ -1,8 +1,8 @@
-//! The verdicts of a journey's experiments. Each node prepares its evidence, and the node that received the call judges
-//! the sum.
+//! The verdicts of experiments. Each node prepares its evidence, and the node that received the call judges the sum.
 
 use std::ops::Range;
 
+use baton_governance::PolicyTrial;
 use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::split::SplitStep;
@@ -17,7 +17,7 @@ use jiff::Timestamp;
 
 use super::activity::JourneyActivity;
 use super::experiments::to_pb;
-use super::participants::window_and_grace;
+use super::participants::{AwaitedEvents, waiting_days, window_days};
 use crate::string_or_empty;
 
 /// Adds what follows from the documents, and this node's evidence.
@@ -34,11 +34,10 @@ pub(super) fn prepare(
     let oldest = forms.take_while(|(_, form)| form.design(split) == journey.design(split)).last();
     let sharing = current.journeys.values().filter(|other| split.is_none() && journey.shares_holdout_with(other));
     let has_value = journey.goal.as_ref().is_some_and(|goal| goal.value.is_some());
-    let (window, grace) = window_and_grace(journey);
     experiment.basis = Some(pb::VerdictBasis {
         since_version: oldest.map_or(version, |(since, _)| since).0,
-        window_days: window.into(),
-        grace_days: grace.into(),
+        window_days: window_days(journey.window()).into(),
+        grace_days: waiting_days(journey, AwaitedEvents::Orders).into(),
         currency: string_or_empty(current.revenue.as_ref().map(|revenue| &revenue.currency)),
         profit_margin: has_value
             .then(|| journey.revenue().map_or(1.0, |own| current.revenue.as_deref().unwrap_or(own).margin)),
@@ -54,6 +53,19 @@ pub(super) fn prepare(
     }
 }
 
+/// Like [`prepare`], for the trial of a policy. Its goal has its own value, so all of that counts as profit.
+pub(super) fn prepare_trial(experiment: &mut pb::Experiment, trial: &PolicyTrial, evidence: &ExperimentEvidence) {
+    experiment.basis = Some(pb::VerdictBasis {
+        window_days: window_days(Some(trial.within)).into(),
+        profit_margin: trial.value.is_some().then_some(1.0),
+        partial_counts: encode_evidence(evidence).into(),
+        ..Default::default()
+    });
+    for arm in &mut experiment.arms {
+        arm.verdict = Some(pb::Verdict::default());
+    }
+}
+
 /// Adds the evidence of another node.
 pub(super) fn add(basis: &mut pb::VerdictBasis, more: &pb::VerdictBasis) {
     if more.since_version == basis.since_version {
@@ -64,17 +76,20 @@ pub(super) fn add(basis: &mut pb::VerdictBasis, more: &pb::VerdictBasis) {
 }
 
 pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
-    let pb::Experiment { arms, basis: Some(basis), split, .. } = experiment else { return };
+    let pb::Experiment { arms, basis: Some(basis), split, policy, .. } = experiment else { return };
     let names = arms.iter().map(|arm| arm.name.as_str()).collect();
     let terms = AnalysisOptions { arms: names, margin: basis.profit_margin, is_holdout: split.is_empty(), looks };
     let analysis = ExperimentAnalysis::from_evidence(&evidence(basis), &terms);
-    let period = |(cohort, counts): (ExperimentCohort, Vec<ArmTotals>)| pb::ExperimentPeriod {
-        since_version: cohort.version.0,
-        has_value: terms.margin.is_some(),
-        arms: arms.iter().zip(counts).map(|(arm, counts)| to_pb(arm.name.clone(), counts)).collect(),
-        open: Vec::new(),
-        fit: cohort.fit,
-        group: string_or_empty(cohort.group),
+    let period = |(cohort, counts): (ExperimentCohort, Vec<ArmTotals>)| {
+        let waived_share = cohort.fit.filter(|_| !policy.is_empty()).map(baton_learning::to_share);
+        pb::ExperimentPeriod {
+            since_version: cohort.version.0,
+            has_value: terms.margin.is_some(),
+            arms: arms.iter().zip(counts).map(|(arm, counts)| to_pb(arm.name.clone(), counts)).collect(),
+            open: Vec::new(),
+            fit: cohort.fit.filter(|_| waived_share.is_none()),
+            group: waived_share.map_or_else(|| string_or_empty(cohort.group), |share| share.to_string()),
+        }
     };
     basis.partial_counts.clear();
     basis.periods = analysis.strata.into_iter().map(period).collect();

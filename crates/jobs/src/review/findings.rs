@@ -47,11 +47,16 @@ pub struct JourneyResults {
     pub quarter: pb::Figures,
     /// The statistics of the last [`RECENT_DAYS`].
     pub month: pb::Figures,
-    /// The daily entries and goals of the last [`UNUSED_DAYS`].
+    /// The daily entries and goals.
     pub activity: JourneyActivity,
-    /// The experiments, overall and within each compared segment.
+    /// The statistics of all time by version, variant and channel, if it has an experiment.
+    pub variants: Vec<pb::Figures>,
+    /// The experiments, overall and within each compared segment, without the orders that can still be returned. All
+    /// proposed changes rest on these.
     pub experiments: Vec<pb::Experiment>,
-    /// What it has earned.
+    /// The overall experiments including those orders, so that a note about a fault does not wait for refunds.
+    pub latest_experiments: Vec<pb::Experiment>,
+    /// What it has earned, according to `experiments`.
     pub insight: pb::JourneyInsight,
     /// How much of its budget it has used.
     pub budget: Option<pb::BudgetUse>,
@@ -75,7 +80,8 @@ pub(super) fn find(
 ) -> Vec<ProposedFinding> {
     let mut all = Vec::new();
     for observed in journeys.iter().filter(|it| it.journey.entry.broadcast().is_none() || it.all_time.waiting > 0) {
-        let winners: Vec<_> = observed.experiments.iter().filter_map(|it| observed.winner(it)).collect();
+        let winner = |experiment| observed.winner(experiment).or_else(|| observed.losing_winner(experiment));
+        let winners: Vec<_> = observed.experiments.iter().filter_map(winner).collect();
         // A journey that does not pay may do so with its best variant.
         let ending = observed.unprofitable_journey(calendar).filter(|_| winners.is_empty());
         if ending.is_none() {
@@ -198,10 +204,9 @@ impl JourneyResults {
         } else {
             return None;
         };
-        let units: u64 = experiment.arms.iter().map(|arm| arm.units).sum();
+        let units = participants(experiment);
         // The participants of a month who would get the winner in place of the control.
-        let moved = units as f64 * self.month.entered as f64 / self.all_time.entered.max(1) as f64
-            * (control.share - kept).max(0.0);
+        let moved = self.monthly_participants(experiment) * (control.share - kept).max(0.0);
         let monthly_gain = winner.verdict.as_ref().and_then(|it| estimate(it.net_lift, it.net_margin, moved));
         let about = pb::ReviewFinding {
             monthly_gain,
@@ -210,6 +215,38 @@ impl JourneyResults {
         let text = changes::roll_out(&self.document.text, &self.journey, &experiment.split, &winner.name, kept).ok();
         let finding = self.finding(about, format!("Roll out {} in {id}", winner.name), reason, text);
         Some(self.with_evidence(finding, Some(experiment)))
+    }
+
+    /// The control, if the variant that is rolled out has turned out worse.
+    fn losing_winner(&self, experiment: &pb::Experiment) -> Option<ProposedFinding> {
+        let (control, others) = experiment.arms.split_first().filter(|_| experiment.segment.is_empty())?;
+        let loser = others.iter().find(|arm| arm.name == experiment.winner && verdict_name(arm) == "worse")?;
+        let id = self.id();
+        let name = &experiment.name;
+        let reason = format!(
+            "In the A/B test {name}, {} is rolled out, but does worse than {}: {}.",
+            loser.name,
+            control.name,
+            verdict_in_words(experiment, loser)
+        );
+        let moved = self.monthly_participants(experiment) * loser.share;
+        let monthly_gain =
+            loser.verdict.as_ref().and_then(|it| estimate(it.net_lift.map(|lift| -lift), it.net_margin, moved));
+        let about = pb::ReviewFinding {
+            monthly_gain,
+            ..review_finding("losing_winner", format!("{id} {name} {}", loser.name), participants(experiment))
+        };
+        // A control that a guardrail has stopped must not come back, so the finding is then only a note.
+        let text = changes::roll_out(&self.document.text, &self.journey, &experiment.split, &control.name, 0.0)
+            .ok()
+            .filter(|_| verdict_name(control) != "stopped");
+        let finding = self.finding(about, format!("Roll back {} in {id}", loser.name), reason, text);
+        Some(self.with_evidence(finding, Some(experiment)))
+    }
+
+    /// Estimates how many participants an experiment gains in a month.
+    fn monthly_participants(&self, experiment: &pb::Experiment) -> f64 {
+        participants(experiment) as f64 * self.month.entered as f64 / self.all_time.entered.max(1) as f64
     }
 
     fn poor_segment(&self, experiment: &pb::Experiment) -> Option<ProposedFinding> {
@@ -297,6 +334,10 @@ impl JourneyResults {
         finding.details.insights.push(donor.insight.clone());
         Some(donor.with_evidence(self.with_evidence(finding, self.holdout()), donor.holdout()))
     }
+}
+
+fn participants(experiment: &pb::Experiment) -> u64 {
+    experiment.arms.iter().map(|arm| arm.units).sum()
 }
 
 /// Returns the arm of the customers who entered, if it does worse than a hold-out that no other journey shares.

@@ -20,6 +20,10 @@ pub struct RevenueDocument {
     pub filter: Option<RuleDocument>,
     /// A CEL expression for the amount of an order, such as `event.properties.total`.
     pub value: String,
+    /// A CEL expression that identifies an order, such as `event.properties.order_id`. Of a customer's orders with the
+    /// same key, only the first to arrive counts. Defaults to `refund.key`. Without a key, every event counts.
+    #[serde(default)]
+    pub key: Option<String>,
     /// The ISO 4217 code of the currency of all reports, costs and budgets, such as `EUR`.
     pub currency: String,
     /// A CEL expression for the currency of an order. Defaults to the property `currency`, or to `currency` above for
@@ -52,8 +56,12 @@ pub struct RefundDocument {
     /// refunded. If the expression gives none, that is also reported as a missing value.
     #[serde(default)]
     pub value: Option<String>,
-    /// A CEL expression that is equal for an order and its refunds, such as `event.properties.order_id`. Without it, a
-    /// refund belongs to the customer's latest order before it.
+    /// A CEL expression that is equal for an order and its refunds, such as `event.properties.order_id`. Defaults to
+    /// the `key` of orders. A refund without a key belongs to the customer's latest order before it.
     #[serde(default)]
     pub key: Option<String>,
+    /// The return period: how long the daily review waits for refunds after a window has ended. Defaults to `14d`, and
+    /// can be up to `30d`.
+    #[serde(default)]
+    pub within: Option<CalendarSpan>,
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::format::DataFormat;
+use baton_model::span::CalendarSpan;
 use baton_rules::{Expression, Rule, RuleNames, RuleSite};
 use jiff::SignedDuration;
 
@@ -12,10 +14,14 @@ use crate::document::{Document, DocumentBody};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::measure::EventFilter;
 use crate::revenue::{LATENESS_MAX, Refund, Revenue};
+use crate::text::node::{YamlNode, YamlValue};
 use crate::text::path::DocumentPath;
 
 /// Long enough for the orders of a weekend that are reported on Monday.
 const GRACE_DEFAULT: SignedDuration = SignedDuration::from_hours(3 * 24);
+
+/// The statutory right of withdrawal in the EU and the UK.
+const RETURN_PERIOD_DEFAULT: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 /// Compiles a `Revenue` document. Returns `None` for other kinds.
 pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut DocumentErrors) -> Option<Revenue> {
@@ -29,10 +35,10 @@ pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut D
     if !(margin > 0.0 && margin <= 1.0) {
         reporter.add(&root.field("margin"), "expected a number above 0 and up to 1, such as 0.4 for 40%");
     }
-    let grace = body.grace.map_or(GRACE_DEFAULT, |span| SignedDuration::from_secs_f64(span.nominal_seconds()));
-    if grace.is_negative() || grace > LATENESS_MAX {
-        reporter.add(&root.field("grace"), "expected a duration from `0d` to `30d`");
-    }
+    reporter.require_format(DataFormat::ORDER_KEYS, &root, &["key", "refund.within"]);
+    let grace = waiting_period(body.grace, "grace", reporter).unwrap_or(GRACE_DEFAULT);
+    let within = body.refund.as_ref().and_then(|refund| refund.within);
+    let return_period = waiting_period(within, "refund.within", reporter).unwrap_or(RETURN_PERIOD_DEFAULT);
     if body.refund.as_ref().is_some_and(|refund| refund.event == body.event) {
         reporter.add(&root.join("refund.event"), "this is the event of orders: name another, such as `Order Refunded`");
     }
@@ -46,21 +52,49 @@ pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut D
     let mut expression = |field, source: Option<&String>| {
         reporter.record_result(&root.join(field), Expression::compile(source?, RuleSite::ENTRY))
     };
+    let order_key = expression("key", body.key.as_ref());
+    let refund_key = expression("refund.key", body.refund.as_ref().and_then(|refund| refund.key.as_ref()));
     Some(Revenue {
         orders: EventFilter { name: body.event.clone(), filter },
         refund: body.refund.as_ref().map(|refund| Refund {
             event: refund.event.clone(),
             value: expression("refund.value", refund.value.as_ref()),
-            key: expression("refund.key", refund.key.as_ref()),
+            key: refund_key.clone().or_else(|| order_key.clone()),
+            return_period,
         }),
+        key: order_key.or(refund_key),
         order_currency: expression("order_currency", body.order_currency.as_ref()),
         value: expression("value", Some(&body.value))?,
         currency: body.currency.clone(),
         rates,
         margin,
         grace,
-        digest: DocumentDigest::from_nodes([&document.tree.without(&["rates", "margin", "grace"])]),
+        digest: digest(&document.tree),
     })
+}
+
+/// Checks a time for which results wait. Waiting any longer is useless, because later events do not count.
+fn waiting_period(
+    span: Option<CalendarSpan>,
+    field: &str,
+    reporter: &mut DocumentReporter<'_>,
+) -> Option<SignedDuration> {
+    let period = SignedDuration::from_secs_f64(span?.nominal_seconds());
+    if period.is_negative() || period > LATENESS_MAX {
+        reporter.add(&DocumentPath::root().join(field), "expected a duration from `0d` to `30d`");
+    }
+    Some(period)
+}
+
+fn digest(document: &YamlNode) -> DocumentDigest {
+    let mut material = document.without(&["rates", "margin", "grace"]);
+    if let YamlValue::Map(fields) = &mut material.data
+        && let Some(refund) =
+            fields.iter_mut().find(|field| field.name == "refund" && field.value.get("within").is_some())
+    {
+        refund.value = refund.value.without(&["within"]);
+    }
+    DocumentDigest::from_nodes([&material])
 }
 
 fn rates(body: &RevenueDocument, reporter: &mut DocumentReporter<'_>) -> BTreeMap<String, f64> {

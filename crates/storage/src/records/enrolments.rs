@@ -10,10 +10,11 @@
 //!   statistics.
 //! * Version 5 adds experiment participants, trials absorbed in merges, and the remaining fields of open goals.
 //! * Version 6 adds the conversation.
+//! * Version 7 adds counted orders, and participants in the trials of policies.
 
 use baton_customer::{
-    AnalyticsState, Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, OpenGoal, RunCounts, RunKey,
-    StepDeparture, StepPosition, WaitState,
+    AnalyticsState, Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, OpenGoal, ParticipantOwner,
+    RunCounts, RunKey, StepDeparture, StepPosition, WaitState,
 };
 use baton_model::encoding::{put_text, put_u64};
 use baton_model::format::DataFormat;
@@ -32,12 +33,19 @@ use super::layout::{
 /// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 4;
 /// The newest layout version.
-pub(crate) const VERSION: u8 = 6;
+pub(crate) const VERSION: u8 = 7;
 
 /// Encodes the section in a layout that the data format `format` allows.
 pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
-    if let Some(conversation) = enrolments.conversation.as_deref() {
+    if format >= DataFormat::ORDER_KEYS && needs_version_7(enrolments) {
         return encode_row_with(VERSION, |out| {
+            put_version_5(enrolments, out);
+            enrolments.conversation.as_deref().cloned().put(out);
+            enrolments.analytics.orders.put(out);
+        });
+    }
+    if let Some(conversation) = enrolments.conversation.as_deref() {
+        return encode_row_with(6, |out| {
             put_version_5(enrolments, out);
             conversation.put(out);
         });
@@ -76,11 +84,22 @@ pub(crate) fn read(row: &[u8]) -> Result<Enrolments, MalformedDataError> {
         }),
         Some(4) => decode_row(4, row),
         Some(5) => decode_row_with(5, row, take_version_5),
-        _ => decode_row_with(VERSION, row, |input| {
+        Some(6) => decode_row_with(6, row, |input| {
             let enrolments = take_version_5(input)?;
             Ok(Enrolments { conversation: Some(Box::new(Layout::take(input)?)), ..enrolments })
         }),
+        _ => decode_row_with(VERSION, row, |input| {
+            let mut enrolments = take_version_5(input)?;
+            enrolments.conversation = <Option<_> as Layout>::take(input)?.map(Box::new);
+            enrolments.analytics.orders = Layout::take(input)?;
+            Ok(enrolments)
+        }),
     }
+}
+
+fn needs_version_7(Enrolments { experiments, analytics, .. }: &Enrolments) -> bool {
+    !analytics.orders.is_empty()
+        || experiments.participants.iter().any(|participant| matches!(participant.owner, ParticipantOwner::Policy(_)))
 }
 
 pub(super) fn needs_version_5(Enrolments { experiments, open_goals, .. }: &Enrolments) -> bool {

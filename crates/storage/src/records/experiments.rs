@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use baton_customer::{
     AnalyticsState, ConversionWatch, EnrolmentVariant, ExperimentState, HoldoutSide, Stopwatch, TrialStratum, UnitTrial,
 };
-use baton_customer::{Participant, ParticipantKind};
+use baton_customer::{CountedOrder, Participant, ParticipantKind, ParticipantOwner};
 use baton_model::bucket::holdout_seed;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId};
@@ -14,12 +14,12 @@ use baton_model::value::EncodedFields;
 use baton_stats::VariantRef;
 use jiff::Timestamp;
 
-use super::layout::{layout_enum, layout_struct};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct};
 
 // The omitted fields are stored at the end of the section.
 layout_struct!(ExperimentState { holdouts, assignments, policies } without { absorbed, participants });
 layout_struct!(Participant {
-    journey,
+    owner,
     version,
     cohort,
     arm,
@@ -39,8 +39,44 @@ layout_struct!(EnrolmentVariant { enrolment, journey, variant, at, trial });
 layout_struct!(UnitTrial { version, segments, converted, value, watch, stratum });
 layout_struct!(TrialStratum { version, weighting, until });
 layout_enum!(ConversionWatch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
-layout_struct!(AnalyticsState { cohorts, stopwatches, clicks });
+layout_struct!(AnalyticsState { cohorts, stopwatches, clicks } without { orders });
+layout_struct!(CountedOrder { message_id_hash, occurred_at, version });
 layout_struct!(Stopwatch { started_at, is_completed });
+
+/// Precedes the id of a policy, from layout version 7 on. A journey's id starts with its length, which is never 0.
+const POLICY_MARKER: u8 = 0;
+
+impl Layout for ParticipantOwner {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Journey(journey) => journey.put(out),
+            Self::Policy(policy) => {
+                out.push(POLICY_MARKER);
+                policy.put(out);
+            }
+        }
+    }
+
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        if input.rest().first() != Some(&POLICY_MARKER) {
+            return Layout::take(input).map(Self::Journey);
+        }
+        u8::take(input)?;
+        Layout::take(input).map(Self::Policy)
+    }
+}
+
+#[cfg(test)]
+impl super::tests::generator::Generate for ParticipantOwner {
+    fn generate(choices: &mut super::tests::generator::Choices<'_>) -> Self {
+        use super::tests::generator::Generate;
+        if bool::generate(choices) {
+            Self::Journey(Generate::generate(choices))
+        } else {
+            Self::Policy(Generate::generate(choices))
+        }
+    }
+}
 
 /// Experiments in layout version 3 of the section. That version has no seeds, values or segments, and its A/B tests
 /// count conversions only during the enrolment.

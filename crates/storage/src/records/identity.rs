@@ -22,9 +22,12 @@ pub(crate) const SECTION: u8 = 11;
 /// length of its profile.
 const WITH_VERSION_5: u8 = 0;
 
-/// A marker before a conversation, which comes first in a handover. No encoded profile has length 1, so it is
+/// A marker before a conversation, which precedes [`WITH_VERSION_5`]. No encoded profile has length 1, so it is
 /// unambiguous.
 const WITH_CONVERSATION: u8 = 1;
+
+/// A marker before counted orders, which come first in a handover. No encoded profile has length 2 either.
+const WITH_ORDERS: u8 = 2;
 
 /// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
@@ -47,6 +50,11 @@ layout_enum!(MergeStep {
 /// their content.
 impl Layout for MergeHandover {
     fn put(&self, out: &mut Vec<u8>) {
+        let orders = &self.enrolments.analytics.orders;
+        if !orders.is_empty() {
+            out.push(WITH_ORDERS);
+            orders.put(out);
+        }
         if let Some(conversation) = self.enrolments.conversation.as_deref() {
             out.push(WITH_CONVERSATION);
             conversation.put(out);
@@ -71,6 +79,11 @@ impl Layout for MergeHandover {
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        let mut orders = Vec::new();
+        if input.rest().first() == Some(&WITH_ORDERS) {
+            u8::take(input)?;
+            orders = Layout::take(input)?;
+        }
         let mut conversation = None;
         if input.rest().first() == Some(&WITH_CONVERSATION) {
             u8::take(input)?;
@@ -85,7 +98,8 @@ impl Layout for MergeHandover {
         let ledger = ledger::read(row()?)?;
         let (version, segments) = Layout::take(input)?;
         let enrolments = if is_version_5 { take_version_5(input) } else { Layout::take(input) }?;
-        let enrolments = baton_customer::Enrolments { conversation, ..enrolments };
+        let mut enrolments = baton_customer::Enrolments { conversation, ..enrolments };
+        enrolments.analytics.orders = orders;
         Ok(Self { version, profile, segments, enrolments, ledger, aliases: Layout::take(input)? })
     }
 }

@@ -63,7 +63,7 @@ fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Ex
         .iter()
         .filter(|arm| verdict_name(arm) == "better")
         .max_by(|one, other| verdict_lift(one).total_cmp(&verdict_lift(other)));
-    let suggested = better.or(experiment.arms.iter().find(|arm| arm.finding.is_empty()));
+    let suggested = better.or(experiment.arms.first());
     let inputs = html! {
         @if better.is_none() { p.note.wait { "No variant is significantly better than the control." } }
         label {

@@ -17,7 +17,7 @@ use jiff::Timestamp;
 
 use super::{FactCollector, FactDimensions};
 use crate::state::CustomerState;
-use crate::state::participant::{Participant, ParticipantKind};
+use crate::state::participant::{Participant, ParticipantKind, ParticipantOwner};
 use crate::{Decision, EnrolmentVariant, Enrolments, HistoryInput, SectionSet};
 
 /// Adds the outcomes that the decision's messages have gained, and subtracts those that they have lost. The sends of
@@ -139,21 +139,24 @@ fn charge_participant(
     at: Timestamp,
     cost: Money,
 ) {
-    let journeys = &facts.library.current().journeys;
-    let is_shared = || {
-        journeys
-            .get(&participant.journey)
-            .zip(journeys.get(&send.kind.journey))
-            .is_some_and(|(own, other)| own.shares_holdout_with(other))
+    let current = facts.library.current();
+    let shares_holdout = |id| {
+        let both = current.journeys.get(id).zip(current.journeys.get(&send.kind.journey));
+        both.is_some_and(|(own, other)| own.shares_holdout_with(other))
     };
     let is_of_first_entry = participant.enrolment == Some(send.enrolment);
-    let is_concerned =
-        send.kind.journey == participant.journey || (participant.kind == ParticipantKind::Side && is_shared());
+    let is_concerned = match &participant.owner {
+        ParticipantOwner::Journey(id) => {
+            *id == send.kind.journey || (participant.kind == ParticipantKind::Side && shares_holdout(id))
+        }
+        // A message that a policy blocks can make room for one of any other journey.
+        ParticipantOwner::Policy(_) => true,
+    };
     if !is_concerned || send.decided_at < participant.since {
         return;
     }
     let is_in_window = at <= participant.until;
-    let continues = participant.continues(facts.library, at);
+    let continues = participant.continues(current, at);
     let amount = amount_of(cost).count;
     let mut count = |horizon, at, statistic, amount| {
         facts.all.extend(participant.facts(horizon, at, statistic, CounterValue::from_count(amount)));

@@ -21,7 +21,7 @@ use jiff::tz::TimeZone;
 
 use crate::results::activity::JourneyActivity;
 use crate::results::earnings::journey_insight;
-use crate::results::participants::{ParticipantCounts, selection};
+use crate::results::participants::{AwaitedEvents, ParticipantCounts, selection};
 use crate::results::{experiments, verdicts};
 use crate::review::findings::{self, JourneyResults, ProposedFinding};
 
@@ -107,14 +107,16 @@ impl InMemoryCluster {
         let calendar = StatsCalendar { zone: TimeZone::UTC, now: self.now };
         let journey = Arc::clone(&self.library.current().journeys["offer"]);
         let version = self.library.last_changed(&journey.id, self.library.current().version);
-        let selection = selection(Some(&journey), None, &calendar);
-        let mut participants = ParticipantCounts::default();
+        let mut selected = [AwaitedEvents::Orders, AwaitedEvents::OrdersAndRefunds]
+            .map(|awaited| (selection(Some(&journey), None, awaited, &calendar), ParticipantCounts::default()));
         let mut days = Vec::new();
         for (page, counts) in pages(&self.journal, StatsDepth::Steps, &calendar) {
             if matches!(page.period, StatsPeriod::Hour(_)) {
                 continue;
             }
-            participants.add_page(&selection, page.subject.version, page.period, &counts);
+            for (selection, participants) in &mut selected {
+                participants.add_page(selection, page.subject.version, page.period, &counts);
+            }
             let count = |measure| {
                 counts.get(&baton_stats::CounterKey::new(measure)).map_or(0, |amount| amount.count.unsigned_abs())
             };
@@ -126,10 +128,13 @@ impl InMemoryCluster {
                 ..Default::default()
             }));
         }
-        let mut experiments =
-            experiments::experiments(&self.library, version, &journey, &StatsQuery::default(), &participants);
-        experiments::judge(&mut experiments[0]);
-        verdicts::check_tracking(&mut experiments[0], &days, &(Timestamp::MIN..Timestamp::MAX), self.now);
+        let [latest_experiments, experiments] = selected.map(|(_, participants)| {
+            let mut all =
+                experiments::experiments(&self.library, version, &journey, &StatsQuery::default(), &participants);
+            experiments::judge(&mut all[0]);
+            verdicts::check_tracking(&mut all[0], &days, &(Timestamp::MIN..Timestamp::MAX), self.now);
+            all
+        });
         let ever = pb::Figures { entered: days.iter().map(|day| day.entered).sum(), ..Default::default() };
         let document = DocumentView {
             kind: "Journey".to_owned(),
@@ -140,7 +145,7 @@ impl InMemoryCluster {
             first_line: 1,
             text: self.journey.clone(),
         };
-        let experiment = experiments[0].clone();
+        let experiment = latest_experiments[0].clone();
         let results = JourneyResults {
             insight: journey_insight(&ever, &experiments, pb::Attribution::LastTouch),
             activity: JourneyActivity::from_rows(days.iter(), self.now),
@@ -151,7 +156,9 @@ impl InMemoryCluster {
             journey,
             document,
             all_time: ever,
+            variants: Vec::new(),
             experiments,
+            latest_experiments,
         };
         (experiment, findings::find(&[results], &[], &calendar))
     }

@@ -19,6 +19,15 @@ const ORDER_MIN: f64 = 20.0;
 /// One in so many orders is refunded by half.
 const REFUNDED_ONE_IN: usize = 8;
 
+/// One in so many orders is sent again with another message id.
+const REPEATED_ONE_IN: usize = 4;
+
+/// The hours from an order to its refund, which is just within the default return period.
+const REFUND_HOURS: i64 = 330;
+
+/// The weeks after the last offer, until the longest window and the return period have ended.
+const WEEKS_OF_WAITING: i64 = 4;
+
 /// One in so many people is a guest, who comes once and signs in to order.
 const GUESTS_ONE_IN: usize = 8;
 
@@ -55,6 +64,8 @@ pub(super) struct Shop {
 struct Offer {
     /// By how much it multiplies the chance of an order.
     factor: f64,
+    /// The share of orders that are returned whole because of it.
+    returns: f64,
     cost: f64,
 }
 
@@ -103,8 +114,8 @@ impl Shop {
         }
     }
 
-    /// Every third shop ends with a harmful offer. Every fourth begins with one of the opposite kind, and all correct a
-    /// text.
+    /// Every third shop ends with a harmful offer, and half of those offers harm by raising returns. Every fourth shop
+    /// begins with an offer of the opposite kind, and all correct a text.
     pub fn run(mut self) -> ShopReport {
         let is_harmful = self.seed.is_multiple_of(3);
         let edited = if self.random.once_in(4) { 2 } else { 0 };
@@ -112,7 +123,7 @@ impl Shop {
         let mut report = ShopReport::default();
         let mut is_improved = false;
         let mut experiment = pb::Experiment::default();
-        for week in 0..weeks + 2 {
+        for week in 0..weeks + WEEKS_OF_WAITING {
             if week == 0 || week == edited {
                 self.offer = self.draw_offer(is_harmful == (week == edited));
             }
@@ -140,14 +151,18 @@ impl Shop {
     }
 
     fn draw_offer(&mut self, is_harmful: bool) -> Offer {
-        let factor = if is_harmful { between(&mut self.random, 0.6, 1.5) } else { between(&mut self.random, 1.0, 2.6) };
-        let earned = (factor - 1.0).max(0.0);
-        let cost = if is_harmful {
-            earned + between(&mut self.random, 0.05, 2.0)
+        let (factor, returns, cost) = if is_harmful && self.seed.is_multiple_of(2) {
+            // This offer looks like a clear winner until its orders come back.
+            let factor = between(&mut self.random, 2.3, 2.6);
+            (factor, 1.0 - between(&mut self.random, 0.1, 0.5) / factor, between(&mut self.random, 0.1, 0.6))
+        } else if is_harmful {
+            let factor = between(&mut self.random, 0.6, 1.5);
+            (factor, 0.0, (factor - 1.0).max(0.0) + between(&mut self.random, 0.05, 2.0))
         } else {
-            earned * between(&mut self.random, 0.0, 0.7)
+            let factor = between(&mut self.random, 1.0, 2.6);
+            (factor, 0.0, (factor - 1.0) * between(&mut self.random, 0.0, 0.7))
         };
-        Offer { factor, cost: (cost * self.base_profit() * 1e4).floor() / 1e4 }
+        Offer { factor, returns, cost: (cost * self.base_profit() * 1e4).floor() / 1e4 }
     }
 
     fn publish(&mut self, is_corrected: bool) {
@@ -183,13 +198,15 @@ impl Shop {
         let is_treated = self.cluster.track(&id, "Mailing", self.cluster.now, EncodedFields::default());
         let luck = between(&mut self.random, 0.0, 1.0);
         let total = ORDER_MIN * between(&mut self.random, 0.0, 1.0).powf(-self.tail);
-        let refund = self.random.once_in(REFUNDED_ONE_IN).then_some(total / 2.0);
+        let usual_refund = self.random.once_in(REFUNDED_ONE_IN).then_some(total / 2.0);
+        let is_returned = between(&mut self.random, 0.0, 1.0) < self.offer.returns;
+        let refunds = [usual_refund, if is_returned { Some(total) } else { usual_refund }];
         let person = &mut self.people[number];
         let orders = [1.0, self.offer.factor].map(|factor| luck < self.rate * person.loyalty * factor);
         if age >= 0 {
             person.weeks += 1.0;
             person.is_treated = is_treated;
-            for (sum, orders) in person.totals.iter_mut().zip(orders) {
+            for ((sum, orders), refund) in person.totals.iter_mut().zip(orders).zip(refunds) {
                 *sum += f64::from(orders) * (total - refund.unwrap_or(0.0));
             }
         }
@@ -207,8 +224,11 @@ impl Shop {
         let arrives = occurred + [0, 0, 30, 60][self.random.below(4)];
         let (currency, scale) = if self.random.once_in(5) { ("JPY", 100.0) } else { ("EUR", 1.0) };
         let field = if failure.is_some() { "revenue" } else { "total" };
-        let refunded = refund.map(|amount| ("Refunded", amount, occurred + 200, occurred + 200));
-        for (name, amount, occurred, arrives) in [("Ordered", total, occurred, arrives)].into_iter().chain(refunded) {
+        let repeated = self.random.once_in(REPEATED_ONE_IN).then_some(("Ordered", total, occurred, arrives + 20));
+        let refunded_at = occurred + REFUND_HOURS;
+        let refunded = refunds[usize::from(is_treated)].map(|amount| ("Refunded", amount, refunded_at, refunded_at));
+        let events = [Some(("Ordered", total, occurred, arrives)), repeated, refunded];
+        for (name, amount, occurred, arrives) in events.into_iter().flatten() {
             let fields = [
                 (field, Value::Double(amount * scale)),
                 ("currency", currency.into()),
@@ -241,7 +261,7 @@ impl Shop {
 
     /// What one offer is expected to add.
     fn profit(&self) -> f64 {
-        (self.offer.factor - 1.0) * self.base_profit() - self.offer.cost
+        (self.offer.factor * (1.0 - self.offer.returns) - 1.0) * self.base_profit() - self.offer.cost
     }
 
     /// What approving this text of the journey adds for each customer and week.
