@@ -382,8 +382,9 @@ async fn an_export_after_a_restore_lists_earlier_erasures_and_tells_two_restores
     caller.run("customer erase cleo --reason asked").await;
     new.run(&first, 0).await;
     assert!(new.rows("changes", "customer_id kind").contains(&"cleo erased".to_owned()));
+    let location = old.0.path().display().to_string();
     drop(old);
-    assert!(new.run(&first, 6).await["gaps"]["unread_locations"].is_array());
-    caller.run(&format!("{} --forget-previous", new.arguments().join(" "))).await;
+    assert!(new.run(&first, 6).await["gaps"]["unread_locations"][&location].is_string());
+    caller.run(&format!("{} --forget-previous {location}", new.arguments().join(" "))).await;
     new.run(&first, 0).await;
 }

@@ -49,9 +49,9 @@ pub struct ExportArgs {
     /// Later runs remember it.
     #[arg(long, value_name = "LOCATION")]
     previous: Option<StoreAddress>,
-    /// Forget the locations that were given with --previous, once your tables no longer have their rows
-    #[arg(long)]
-    forget_previous: bool,
+    /// Location from --previous to forget, once your tables no longer have its rows; may be repeated
+    #[arg(long, value_name = "LOCATION")]
+    forget_previous: Vec<StoreAddress>,
     #[command(flatten)]
     server: S3Args,
 }
@@ -93,7 +93,7 @@ impl ExportArgs {
         for location in checkpoint.previous_locations.clone() {
             match open_previous(&location, &server).await {
                 Ok((previous, newest)) => run.add_erasures(&mut checkpoint, &mut files, &previous, &newest).await?,
-                Err(_) => checkpoint.gaps.unread_locations.push(location),
+                Err(failure) => drop(checkpoint.gaps.unread_locations.insert(location, failure.message)),
             }
         }
         checkpoint.feed = feed;
@@ -114,15 +114,15 @@ impl ExportArgs {
     /// Adds `--previous` to the locations from before a restore, with those that it remembers itself.
     async fn remember_previous(&self, checkpoint: &mut ExportCheckpoint, server: &S3Config) -> Result<(), CliError> {
         checkpoint.gaps.unread_locations.clear();
-        if self.forget_previous {
-            checkpoint.previous_locations.clear();
-        }
         if let Some(address) = &self.previous {
             let location = address.clone().absolute().to_string();
             let (_, newest) = open_previous(&location, server).await?;
-            if checkpoint.previous_locations.insert(location) && !self.forget_previous {
+            if checkpoint.previous_locations.insert(location) {
                 checkpoint.previous_locations.extend(newest.previous_locations);
             }
+        }
+        for address in &self.forget_previous {
+            checkpoint.previous_locations.remove(&address.clone().absolute().to_string());
         }
         Ok(())
     }
@@ -156,10 +156,10 @@ impl ExportArgs {
                  a new location"
             ));
         }
-        for location in &gaps.unread_locations {
+        for (location, reason) in &gaps.unread_locations {
             lines.push(format!(
-                "warning: cannot read the earlier export in {location}, so `changes` may lack erasures of its \
-                 customers: bring it back, or add --forget-previous if your tables no longer have its rows"
+                "warning: `changes` may lack erasures of the customers in an earlier export: {reason}. Bring it \
+                 back, or add `--forget-previous {location}` if your tables no longer have its rows"
             ));
         }
         let lacks_files = !gaps.lost_files.is_empty() || !gaps.unread_locations.is_empty();

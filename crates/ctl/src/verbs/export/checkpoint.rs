@@ -83,9 +83,9 @@ pub(super) struct ExportGaps {
     /// Files of an interrupted run that are missing or have another size.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) lost_files: Vec<String>,
-    /// Exports from before restores that this run could not read.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) unread_locations: Vec<String>,
+    /// Exports from before restores that this run could not read, each with the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) unread_locations: BTreeMap<String, String>,
 }
 
 /// A shard and the fields of a [`pb::HistoryPosition`]. There is one for each customer, so it is stored without names.
