@@ -17,7 +17,7 @@ fn restore_and_its_catch_up_match_golden_bytes() {
     let at = |second| Timestamp::from_second(second).unwrap();
     let finish = Some(CatchUpFinish { at: at(4), drop_before: Some(at(2)) });
     let catch_up = Some(CatchUpPhase { backup_at: at(1), since: at(3), finish });
-    let restoration = RestoreState { lineage: ClusterId(7), catch_up, failures: Vec::new() };
+    let restoration = RestoreState { lineage: ClusterId(7), catch_up, releases: Vec::new() };
     let input =
         HistoryRow { input: HistoryInput::Overdue { send: RELEASED, drop: true }, ..attempt_without_provider() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
@@ -77,9 +77,10 @@ fn a_restore_source_with_continued_journeys_matches_golden_bytes() {
 }
 
 #[test]
-fn a_restore_record_with_failures_matches_golden_bytes() {
-    let failures = [1, 2].map(|second| Timestamp::from_second(second).unwrap()).into();
-    let restoration = RestoreState { lineage: ClusterId(7), catch_up: None, failures };
+fn a_restore_record_with_releases_matches_golden_bytes() {
+    let at = |second| Timestamp::from_second(second).unwrap();
+    let releases = [1, 3].map(|second| CatchUpFinish { at: at(second + 1), drop_before: Some(at(second)) }).into();
+    let restoration = RestoreState { lineage: ClusterId(7), catch_up: None, releases };
     let written = [text(&records::restoration_write(&restoration))];
     assert_eq!(golden("restoration-2.txt", &written), written);
     let directory = tempfile::tempdir().unwrap();

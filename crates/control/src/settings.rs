@@ -44,7 +44,7 @@ pub(crate) fn decision_settings(
         records_retention: days(cluster.records_days),
         lifted_kill_switches: topology.kill_switches.lifted.clone(),
         lineage: restoration.map(|restoration| restoration.lineage),
-        failures: restoration.map(|restoration| restoration.failures.clone()).unwrap_or_default(),
+        releases: restoration.map(|restoration| restoration.releases.clone()).unwrap_or_default(),
         catch_up: restoration.and_then(|restoration| restoration.catch_up),
         unadopted_version: topology.restore_source.unadopted_version,
         continued_journeys: topology.restore_source.continued_journeys.clone(),

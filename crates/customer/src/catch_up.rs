@@ -99,13 +99,18 @@ pub(crate) fn sign_in_wait_end(customer: &CustomerId, at: Timestamp, settings: &
 /// Returns the last failure of a cluster before an entry event, which then becomes part of the enrolment's id. That
 /// cluster cannot have seen the event, so a receiver must not discard its messages as repeats of those that were lost.
 ///
-/// A start with a key, such as the idempotency key of a `Send`, is the same start whenever it is repeated.
+/// An event without a timestamp may be a repeated one until the release. A start with a key, such as the idempotency
+/// key of a `Send`, is the same start whenever it is repeated.
 pub(crate) fn failure_before_entry(
     event: &StoredEvent,
     key: Option<&CorrelationKey>,
     settings: &DecisionSettings,
 ) -> Option<Timestamp> {
-    let failure = settings.failures.iter().copied().filter(|failed_at| *failed_at <= event.occurred_at).max();
+    let is_earlier = |release: &&CatchUpFinish| {
+        let failed_at = release.drop_before.filter(|_| event.client_timestamp.is_some());
+        failed_at.unwrap_or(release.at) <= event.occurred_at
+    };
+    let failure = settings.releases.iter().filter(is_earlier).filter_map(|release| release.drop_before).max();
     failure.filter(|_| key.is_none() || event.name.as_str() != JOURNEY_STARTED)
 }
 

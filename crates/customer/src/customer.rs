@@ -241,7 +241,8 @@ impl Customer {
                 let Turn { state, output, budget, at, .. } = turn;
                 let work = budget.spent();
                 let format = environment.settings.format;
-                if self.is_no_op_adoption(&state, &output, &finished) {
+                // A catch-up repeats its step until the customer has the version.
+                if !is_catch_up && self.is_no_op_adoption(&state, &output, &finished) {
                     // The state of new rules is still saved, so that the next decision need not rebuild it from the
                     // history.
                     let sections = self.log.save_rules(&self.state.head, &self.state.head, false, format);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::capabilities::Capabilities;
-use baton_model::catch_up::CatchUpPhase;
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::format::DataFormat;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
@@ -55,8 +55,8 @@ pub struct DecisionSettings {
     pub lifted_kill_switches: Vec<LiftedSwitch>,
     /// The cluster whose send ids this one continues, if it was restored.
     pub lineage: Option<ClusterId>,
-    /// When the clusters failed that this one was restored from.
-    pub failures: Vec<Timestamp>,
+    /// The releases after the restores that have led to this cluster.
+    pub releases: Vec<CatchUpFinish>,
     /// The version that customers adopt during a catch-up, because the cluster that was backed up was still rolling it
     /// out.
     pub unadopted_version: DefinitionsVersion,
@@ -95,7 +95,7 @@ impl Default for DecisionSettings {
             channel_pauses: BTreeMap::new(),
             lifted_kill_switches: Vec::new(),
             lineage: None,
-            failures: Vec::new(),
+            releases: Vec::new(),
             unadopted_version: DefinitionsVersion(0),
             continued_journeys: Vec::new(),
             catch_up: None,

@@ -17,8 +17,8 @@ pub struct RestoreState {
     pub lineage: ClusterId,
     /// `None` if the cluster was restored without a catch-up phase.
     pub catch_up: Option<CatchUpPhase>,
-    /// When the earlier clusters of the chain failed, as their operators stated it, oldest first.
-    pub failures: Vec<Timestamp>,
+    /// The releases of the chain for which an operator stated the time of the failure, oldest first.
+    pub releases: Vec<CatchUpFinish>,
 }
 
 /// The phase after a restore in which events are stored, and no timer fires and no message is sent.
@@ -91,8 +91,8 @@ impl OverdueMessages {
 }
 
 impl RestoreState {
-    /// The oldest failure is forgotten beyond this, after which a replay of its time derives other send ids.
-    pub const FAILURES_MAX: usize = 100;
+    /// The oldest release is forgotten beyond this, after which a replay of its time derives other send ids.
+    pub const RELEASES_MAX: usize = 100;
 
     /// Returns the catch-up, until the operator finishes it.
     pub fn unfinished_catch_up(&self) -> Option<CatchUpPhase> {

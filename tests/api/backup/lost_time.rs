@@ -51,20 +51,38 @@ async fn only_an_event_from_before_a_failure_gets_the_id_that_it_had() {
     for [lost, failure, restore] in [["10:00", "11:00", "12:00"], ["13:00", "14:00", "15:00"]] {
         let new = restored(&old, restore).await;
         old.advance(&time(lost)).await;
-        old.ingest(["ada", "ben"].map(|customer| at(lost, customer, "Paid"))).await;
-        all_ids.extend(["ada", "ben"].map(|customer| last_id(&old, customer)));
+        let repeated = [at(lost, "ben", "Paid"), track("cleo", lost, "Paid", &json!({"at": lost}))];
+        old.ingest(repeated.iter().cloned().chain([at(lost, "ada", "Paid")])).await;
+        all_ids.push(last_id(&old, "ada"));
 
-        // Only Ben's event is sent again.
-        new.ingest([at(lost, "ben", "Paid")]).await;
+        new.ingest(repeated).await;
         new.run(&format!("cluster release --failed-at {} --continue receipt --yes", time(failure))).await;
         new.ingest([at(restore, "ada", "Paid")]).await;
-        assert_eq!(last_id(&new, "ben"), last_id(&old, "ben"), "{lost}");
+        for customer in ["ben", "cleo"] {
+            assert_eq!(last_id(&new, customer), last_id(&old, customer), "{customer} at {lost}");
+        }
         let id = last_id(&new, "ada");
         assert!(!all_ids.contains(&id), "{restore}");
         assert_eq!(new.json(&format!("message show ada {id}")).await["text"], restore);
         all_ids.push(id);
         old = new;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_customer_whom_the_last_publish_did_not_affect_catches_up() {
+    let old = with_documents().await;
+    old.ingest(["ada", "ben"].map(|customer| at("09:00", customer, "Paid"))).await;
+    old.operator().apply("{kind: Template, id: unused, text: Unused}").await;
+    old.settle().await;
+    let new = restored(&old, "12:00").await;
+    new.ingest([at("10:00", "ada", "Paid")]).await;
+    let released = new.json(&format!("cluster release --failed-at {} --yes", time("11:00"))).await;
+    assert_eq!(released["messages"][0]["drop"], 1, "{released}");
+
+    new.ingest([at("12:00", "ben", "Paid")]).await;
+    assert_eq!(new.deliveries().iter().map(|sent| &sent["customer_id"]).collect::<Vec<_>>(), ["ben"]);
+    assert_eq!(new.json(&format!("message show ben {}", last_id(&new, "ben"))).await["text"], "12:00");
 }
 
 async fn with_documents() -> CustomerFixture {

@@ -24,6 +24,7 @@ pub(crate) async fn restore_the_archive(company: &mut Company) {
 
 /// Ben answers STOP, and Dev unsubscribes. An order of Eva's is newer than the backup, and nobody sends it again.
 pub(crate) async fn restore_a_backup(company: &mut Company) {
+    company.publish("{kind: Template, id: unused, subject: Unused, text: It affects no customer.}").await;
     company.cli.run(&format!("backup {}", company.file("nightly"))).await;
     company.track("eva", "Order Completed", json!({"order_id": "lost", "total": 0})).await;
     let lost_receipt = company.providers.leave_out_last_delivery();

@@ -69,7 +69,8 @@ fn count(preview: &mut CatchUpPreview, customer: &Customer, send: SendId, add: i
     add(messages);
 }
 
-/// Takes every step, and returns the permits of the sends that were dropped; `None` if a step fails.
+/// Takes every step, and returns the permits of the sends that were dropped; `None` if a step fails, or if the
+/// steps do not end.
 fn catch_up(
     customer: &mut Customer,
     events: Vec<Event>,
@@ -77,10 +78,11 @@ fn catch_up(
 ) -> Option<Vec<DeliveryPermit>> {
     let mut dropped = Vec::new();
     for next in events.into_iter().map(|event| Some(Box::new(event))).chain([None]) {
-        for _ in 0..STEPS_MAX {
+        for step in 0.. {
             match customer.apply(CustomerCommand::CatchUp { next: next.clone() }, environment).response {
                 // The event was decided, or no step is left.
                 CommandResponse::Ingest(_) | CommandResponse::Unknown => break,
+                _ if step == STEPS_MAX => return None,
                 // A catch-up step returns a permit only for a send that it has dropped.
                 CommandResponse::Permit(PermitResponse::Given(permitted)) => dropped.push(*permitted),
                 CommandResponse::Done => {}

@@ -89,8 +89,8 @@ fn runs_before(customer: &Customer, inputs: &[HistoryRow], settings: &DecisionSe
         let key = key.and_then(|key| CorrelationKey::new(key).ok());
         let is_known = |run: &u32| {
             let id = EnrolmentId::derive(customer.id(), journey, key.as_ref(), Run(*run));
-            known.contains(&id)
-                || settings.failures.iter().any(|failed_at| known.contains(&id.after_failure(*failed_at)))
+            let mut failures = settings.releases.iter().filter_map(|release| release.drop_before);
+            known.contains(&id) || failures.any(|failed_at| known.contains(&id.after_failure(failed_at)))
         };
         if let Some(first) = (1..=runs.last.0).find(is_known).filter(|first| *first > 1) {
             before.insert(journey, key.as_ref(), LastRun { last: Run(first - 1), last_entry: Timestamp::UNIX_EPOCH });

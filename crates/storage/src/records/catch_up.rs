@@ -2,7 +2,7 @@
 //! stored after the restore.
 //!
 //! Keys: kind 0x58 alone, in the system group (the Raft group for cluster-wide state); kind 0x3f alone, in a shard.
-//! Values: layout version 1. Version 2 of the restore record adds the times of failures.
+//! Values: layout version 1. Version 2 of the restore record adds the earlier releases.
 
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
 use baton_ports::record_store::Records;
@@ -15,19 +15,19 @@ use super::key::{self, RowKind};
 use super::layout::{decode_row, encode_row, layout_struct};
 
 /// The layout version of a restore record with the fields of data format 10.
-const WITH_FAILURES: u8 = 2;
+const WITH_RELEASES: u8 = 2;
 
-layout_struct!(RestoreState { lineage, catch_up } without { failures });
+layout_struct!(RestoreState { lineage, catch_up } without { releases });
 layout_struct!(CatchUpPhase { backup_at, since, finish });
 layout_struct!(CatchUpFinish { at, drop_before });
 
 /// Returns the write that stores the restore record, in the oldest layout that has its fields.
 pub fn restoration_write(restoration: &RestoreState) -> RowWrite {
     let key = key::prefix(RowKind::Restoration).into();
-    if restoration.failures.is_empty() {
+    if restoration.releases.is_empty() {
         return write(key, restoration);
     }
-    RowWrite { key, value: Some(encode_row(WITH_FAILURES, &(restoration.clone(), restoration.failures.clone()))) }
+    RowWrite { key, value: Some(encode_row(WITH_RELEASES, &(restoration.clone(), restoration.releases.clone()))) }
 }
 
 /// Reads the restore record. It exists if the cluster was restored at data format 8 or later.
@@ -53,8 +53,8 @@ pub fn caught_up_at(records: &dyn Records) -> Result<Option<Timestamp>, ReadRowE
 }
 
 fn decode_restoration(value: &[u8]) -> Result<RestoreState, ReadRowError> {
-    let restoration = if value.first() == Some(&WITH_FAILURES) {
-        decode_row(WITH_FAILURES, value).map(|(restoration, failures)| RestoreState { failures, ..restoration })
+    let restoration = if value.first() == Some(&WITH_RELEASES) {
+        decode_row(WITH_RELEASES, value).map(|(restoration, releases)| RestoreState { releases, ..restoration })
     } else {
         decode_row(VERSION, value)
     };

@@ -67,7 +67,7 @@ impl ClusterReleaseArgs {
             return Err(CliError::new(
                 CliExit::Refused,
                 "the cluster is not waiting for a release",
-                "for a rebuilt shard, pass its ID",
+                "if you have already released it, nothing is left to do; for a rebuilt shard, pass its ID",
             ));
         };
         let Some(failed_at) = self.failed_at.filter(|time| *time > restored_at) else {
@@ -164,7 +164,11 @@ impl ClusterReleaseArgs {
             });
             if !spending.is_empty() {
                 let amount: f64 = spending.iter().map(|spent| spent.amount).sum();
-                lines.push(format!("{journey}: the release charges up to {amount:.2} for those to its budget"));
+                lines.push(format!(
+                    "{journey}: the release charges up to {amount:.2} for those to its budget. Messages that then \
+                     exceed the budget are deferred, even if they are counted as sent here, so raise it by that much \
+                     if all must go out"
+                ));
             }
             lost_spending.extend(spending);
             value["duplicates_max"][journey] = duplicates_max.into();

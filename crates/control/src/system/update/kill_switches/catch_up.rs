@@ -90,7 +90,7 @@ impl TopologyUpdate {
                 .iter()
                 .any(|switch| switch.scope == KillSwitchScope::Everything && !backed_up.on.contains(switch));
         let lineage = source_cluster.unwrap_or(cluster.cluster);
-        let known = restoration.clone().unwrap_or(RestoreState { lineage, catch_up: None, failures: Vec::new() });
+        let known = restoration.clone().unwrap_or(RestoreState { lineage, catch_up: None, releases: Vec::new() });
         let catch_up =
             known.catch_up.or(needs_catch_up.then_some(CatchUpPhase { backup_at, since: now, finish: None }));
         self.put_restoration(RestoreState { catch_up, ..known });
@@ -112,9 +112,9 @@ impl TopologyUpdate {
             Some(_) if self.topology.restore_source.archive.is_some() && finish.drop_before.is_none() => Ok(()),
             Some((mut known, catch_up @ CatchUpPhase { finish: None, .. })) => {
                 known.catch_up = Some(CatchUpPhase { finish: Some(finish), ..catch_up });
-                if self.topology.format() >= Some(DataFormat::CONTINUED_JOURNEYS) {
-                    known.failures.extend(finish.drop_before);
-                    known.failures.drain(..known.failures.len().saturating_sub(RestoreState::FAILURES_MAX));
+                if self.topology.format() >= Some(DataFormat::CONTINUED_JOURNEYS) && finish.drop_before.is_some() {
+                    known.releases.push(finish);
+                    known.releases.drain(..known.releases.len().saturating_sub(RestoreState::RELEASES_MAX));
                 }
                 self.put_restoration(known);
                 Ok(())
