@@ -10,7 +10,7 @@ request:
   post: "https://{{ server }}/api/v1/statuses"
   auth: {bearer: token}
   headers: {Idempotency-Key: "{{ id }}"}
-  json: {$when: to == account, status: "{{ body }}", visibility: "{{ visibility }}"}
+  json: {$when: to == account, status: "{{ body }}", visibility: "{{ is_test_send ? 'direct' : visibility }}"}
 answers:
   - {when: status == 200, accepted: body.id}
   - {when: "status in [401, 403]", our_fault: body.error}

@@ -1,6 +1,8 @@
 //! A company's first day: its contacts, its emails and its sign-up form.
 
 mod blocks;
+mod browser_view;
+mod checks;
 mod contacts;
 mod repeated_imports;
 mod sign_up;

@@ -12,3 +12,4 @@ pub(crate) mod message_status;
 pub(crate) mod scan;
 pub(crate) mod stats;
 pub(crate) mod text;
+pub(crate) mod time_zones;

@@ -10,29 +10,35 @@
 
 mod blocks;
 pub(crate) mod broadcast;
+mod checklist;
 mod codec;
 mod commands;
 mod comparison;
 mod copies;
+mod defaults;
 mod diagram;
 mod draft;
 mod findings;
 mod form;
 mod graph;
 mod journey;
+mod message_previews;
 mod names;
 pub(crate) mod panels;
 pub(crate) mod preview;
 pub(crate) mod proposed;
+mod recipients;
 mod review;
 mod rules;
 mod segment;
 mod settings;
 pub(crate) mod starters;
 mod step;
+mod subjects;
 pub(crate) mod submit;
 mod template;
 mod translations;
+mod variants;
 
 use std::collections::BTreeMap;
 
@@ -46,6 +52,7 @@ use self::form::DocumentForm;
 use self::names::NameSuggestions;
 use crate::actions::FormAction;
 use crate::api::ConsoleApi;
+use crate::components::diff::side_by_side;
 use crate::components::forms::PageContext;
 use crate::error::ConsoleError;
 use crate::frame;
@@ -95,7 +102,7 @@ async fn page(PageContext { visitor, page }: PageContext<'_>, notice: &Markup) -
     let title = if editor.document() == draft.main {
         if id == "default" { kind.to_owned() } else { name.clone() }
     } else {
-        editor.document().replacen('/', " ", 1)
+        editor.describe(editor.document())
     };
     let about = html! { p.soft {
         @if draft.is_stored() { span.pill { "Draft" } " " }
@@ -117,8 +124,8 @@ impl Editor {
         let names = NameSuggestions::load(api).await;
         let check = DraftValidation::run(api, &draft, &names).await?;
         let document = draft.tree(&draft.main).unwrap_or_default();
-        let shown =
-            graph::steps(&document).iter().filter(|step| draft.is_broadcast() || step["id"] == page.get("step"));
+        let shows_all = draft.is_broadcast() || page.get("tab") == "review";
+        let shown = graph::steps(&document).iter().filter(|step| shows_all || step["id"] == page.get("step"));
         let templates =
             shown.filter_map(|step| step["message"]["template"].as_str()).map(|id| format!("Template/{id}"));
         let mut users = BTreeMap::new();
@@ -146,6 +153,21 @@ impl Editor {
         Some(self.page.get("doc")).filter(|name| self.draft.text(name).is_some()).unwrap_or(&self.draft.main)
     }
 
+    /// What people call one of the draft's documents.
+    fn describe(&self, file: &str) -> String {
+        let (kind, id) = split_name(file);
+        let journey = self.draft.tree(&self.draft.main).unwrap_or_default();
+        let steps: Vec<_> = broadcast::messages(&journey).collect();
+        let sending: Vec<_> = steps.iter().filter(|index| broadcast::template(&journey, **index) == file).collect();
+        match (kind, &sending[..]) {
+            ("Template", [_, ..]) if sending.len() == steps.len() => "Message".to_owned(),
+            ("Template", [index]) => message_previews::title(&journey, **index),
+            ("Journey", _) if self.draft.is_broadcast() => format!("Broadcast {}", self.draft.display_name(kind, id)),
+            ("Brand" | "Revenue", _) => kind.to_owned(),
+            _ => format!("{kind} {}", self.draft.display_name(kind, id)),
+        }
+    }
+
     /// Renders a notice that names the other documents that use a template, if there are any.
     fn shared_template_notice(&self, template: &str) -> Option<Markup> {
         let users = self.users.get(template).filter(|users| !users.is_empty())?;
@@ -171,7 +193,7 @@ impl Editor {
             (_, "Template", Some(form)) => template::show(api, &form).await?,
             ("settings", "Journey", Some(form)) => journey::settings(&form),
             ("simulate", "Journey", Some(form)) => journey::simulation(api, &form).await,
-            ("", "Journey", Some(form)) if self.draft.is_broadcast() => broadcast::show(api, &form).await,
+            (_, "Journey", Some(form)) if self.draft.is_broadcast() => broadcast::show(api, &form).await,
             (_, "Journey", Some(form)) => journey::steps(api, &form).await,
             (_, kind, Some(form)) => settings::show(kind, &form).unwrap_or_else(|| self.yaml()),
         })
@@ -185,6 +207,10 @@ impl Editor {
                 section.sheet.fields {
                     (form.text_area(FieldCodec::Yaml, "", &file.name))
                     @if file.name != self.draft.main { p { (form.button(&EditorCommand::Drop, "Remove from this draft")) } }
+                    @let change = self.check.changes.iter().find(|change| change.name == file.name);
+                    div { @if let Some(published) = change.and_then(|change| change.published.as_ref()) {
+                        (side_by_side(&format!("Version {}", published.version), &published.text, "This draft", &file.text))
+                    } }
                 }
             }
         }
@@ -195,7 +221,7 @@ impl Editor {
         let (kind, id) = split_name(self.document());
         let is_published = self.draft.published(file).is_some();
         let own: &[_] = match kind {
-            "Journey" if self.draft.is_broadcast() => &[("", "Setup"), ("steps", "Steps")],
+            "Journey" if self.draft.is_broadcast() => &[("", "Setup")],
             "Journey" if self.may_edit => &[("", "Steps"), ("settings", "Settings"), ("simulate", "Simulate")],
             "Journey" => &[("", "Steps"), ("settings", "Settings")],
             "Segment" if is_published => &[("", "Rule"), ("members", "Members")],
@@ -204,7 +230,7 @@ impl Editor {
             "Brand" | "Topic" | "Purpose" | "Channel" | "Policy" | "Revenue" => &[("", "Settings")],
             _ => &[],
         };
-        let all = own.iter().copied().chain([("yaml", "YAML")]).chain(self.may_edit.then_some(("review", "Changes")));
+        let all = own.iter().copied().chain(self.may_edit.then_some(("review", "Review"))).chain([("yaml", "YAML")]);
         let mut tabs: Vec<_> =
             all.map(|(tab, label)| (label, self.address(file, tab), self.page.get("tab") == tab)).collect();
         if kind == "Journey" && is_published {
@@ -220,7 +246,7 @@ impl Editor {
     }
 
     fn actions(&self) -> Markup {
-        let review = if self.draft.is_broadcast() { "Review and schedule" } else { "Review and publish" };
+        let review = if self.draft.is_broadcast() { "Review and send" } else { "Review and publish" };
         html! {
             // This is the form's first button, so it is the one that Enter presses.
             button.unscripted form="editor" { (if self.may_edit { "Save" } else { "Show" }) }

@@ -100,7 +100,7 @@ pub(crate) fn show<'a>(
         "proposal" => proposal::show(context).boxed(),
         "journeys" | "broadcasts" => journeys::show(context).boxed(),
         "templates" | "segments" | "policies" => library::show(context).boxed(),
-        "new" => async move { Ok(editor::starters::show(context)) }.boxed(),
+        "new" => editor::starters::show(context).boxed(),
         "edit" => editor::show(context).boxed(),
         "panel" => editor::panels::show(context).boxed(),
         "integrations" => integrations::show(context).boxed(),

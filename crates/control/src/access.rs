@@ -23,7 +23,7 @@ use baton_model::redaction::SignedLinks;
 use baton_net::{NodeCertificates, PeerTls};
 use baton_ports::clock::Clock;
 use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
-use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, UNSUBSCRIBE};
+use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, UNSUBSCRIBE, VIEW};
 use baton_rpc::server::ServerOptions;
 use baton_telemetry::Metrics;
 use baton_wire::methods;
@@ -266,7 +266,7 @@ pub fn signed_links(config: &Config) -> SignedLinks {
         .public
         .url
         .as_ref()
-        .map(|url| SignedLinks::new(url, &[CONFIRM, UNSUBSCRIBE, SURVEY, TRACK]))
+        .map(|url| SignedLinks::new(url, &[CONFIRM, UNSUBSCRIBE, SURVEY, TRACK, VIEW]))
         .unwrap_or_default()
 }
 

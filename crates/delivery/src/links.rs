@@ -12,9 +12,9 @@
 //! the same on each attempt.
 //!
 //! The *reference* with which a provider identifies a send is sealed in the same way, with its own keys and a shorter
-//! tag. It contains the version (1), send id and customer. So are tracked links, survey answers, inbox keys, console
-//! sessions and, from data format 8, unsubscribe links. Those then contain the send id, followed by the customer,
-//! topic, channel type and address, separated by 0x00.
+//! tag. It contains the version (1), send id and customer. So are tracked links, survey answers, browser views, inbox
+//! keys, console sessions and, from data format 8, unsubscribe links. Those then contain the send id, followed by the
+//! customer, topic, channel type and address, separated by 0x00.
 //!
 //! A *short reference* is a send id and its tag in hexadecimal, because mail servers may change the case of an address.
 
@@ -56,6 +56,9 @@ const ANSWERS: &str = "survey answers";
 
 /// The token kind of links that confirm a consent.
 const CONFIRMATIONS: &str = "confirmations";
+
+/// The token kind of links that show an email in the browser.
+const VIEWS: &str = "browser views";
 
 /// The contents of an unsubscribe link.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,12 +162,33 @@ impl MessageLinks {
         self.url.as_ref().map(|url| format!("{url}{}{TEST_TOKEN}", for_form(form)))
     }
 
+    /// Returns a text with each test link padded to the length of the link that the customer would get, so that the
+    /// parts of an SMS can be counted.
+    pub fn with_real_lengths(
+        &self,
+        text: &str,
+        customer: &CustomerId,
+        topic: Option<&TopicId>,
+        address: Option<&CanonicalAddress>,
+    ) -> String {
+        let send = SendId(0);
+        let unsubscribe = self.test_link().zip(topic.and_then(|topic| self.link(customer, topic, send, address)));
+        let forms = [FormLink::Answer(0), FormLink::Confirmation]
+            .map(|form| self.test_form_link(form).zip(self.form_link(customer, send, form, address)));
+        forms.into_iter().chain([unsubscribe]).flatten().fold(text.to_owned(), |text, (test, real)| {
+            text.replace(&test, &format!("{test:x<0$}", real.chars().count()))
+        })
+    }
+
+    /// Returns the customer, send and address in a link to an email's browser view, or `None` if this cluster did not
+    /// create it.
+    pub fn open_view_link(&self, link: &str) -> Option<(CustomerId, SendId, CanonicalAddress)> {
+        self.open_with_address(VIEWS, link)
+    }
+
     /// Returns the customer, send and address in a confirmation link, or `None` if this cluster did not create it.
     pub fn open_confirmation_link(&self, link: &str) -> Option<(CustomerId, SendId, CanonicalAddress)> {
-        let contents = self.signer(CONFIRMATIONS)?.open(link)?;
-        let (send, texts) = contents.split_first_chunk()?;
-        let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
-        Some((texts.next()?.parse().ok()?, SendId(u128::from_be_bytes(*send)), address(texts)?))
+        self.open_with_address(CONFIRMATIONS, link)
     }
 
     /// Returns the customer, send and answer in a survey link, or `None` if this cluster did not create it.
@@ -211,6 +235,13 @@ impl MessageLinks {
     /// Returns a signer whose keys are unique to `kind`, or `None` while the cluster has no link key.
     pub fn signer(&self, kind: &str) -> Option<LinkSigner> {
         Some(LinkSigner::for_kind(self.system.topology().link_key.as_ref()?, kind, TAG_BYTES))
+    }
+
+    fn open_with_address(&self, kind: &str, link: &str) -> Option<(CustomerId, SendId, CanonicalAddress)> {
+        let contents = self.signer(kind)?.open(link)?;
+        let (send, texts) = contents.split_first_chunk()?;
+        let mut texts = str::from_utf8(texts).ok()?.splitn(3, '\0');
+        Some((texts.next()?.parse().ok()?, SendId(u128::from_be_bytes(*send)), address(texts)?))
     }
 
     fn reference_signer(&self) -> Option<LinkSigner> {
@@ -260,11 +291,11 @@ impl UnsubscribeLinks for MessageLinks {
         form: FormLink,
         address: Option<&CanonicalAddress>,
     ) -> Option<String> {
+        let with_address = || Some([customer.as_str(), address?.kind.name(), &address?.text].join("\0").into_bytes());
         let (kind, contents) = match form {
             FormLink::Answer(answer) => (ANSWERS, [&[answer], customer.as_str().as_bytes()].concat()),
-            FormLink::Confirmation => {
-                (CONFIRMATIONS, [customer.as_str(), address?.kind.name(), &address?.text].join("\0").into_bytes())
-            }
+            FormLink::Confirmation => (CONFIRMATIONS, with_address()?),
+            FormLink::BrowserView => (VIEWS, with_address()?),
         };
         let link = self.signer(kind)?.seal(&[send.0.to_be_bytes().as_slice(), &contents].concat());
         Some(format!("{}{}{link}", self.url.as_ref()?, for_form(form)))

@@ -4,7 +4,7 @@
 //! and encrypted. It therefore cannot redirect anywhere else, and works even while no shard is available.
 
 use baton_ports::channel::{DeliveryAttempt, RenderedMessage};
-use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK};
+use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, VIEW};
 
 use crate::links::MessageLinks;
 
@@ -26,7 +26,8 @@ pub(crate) fn track(links: &MessageLinks, delivery: &mut DeliveryAttempt) {
     };
     let image = tracking.opens.then(|| link(""));
     let is_form = |page: &str| {
-        page.strip_prefix(url.as_str()).is_some_and(|path| path.starts_with(SURVEY) || path.starts_with(CONFIRM))
+        page.strip_prefix(url.as_str())
+            .is_some_and(|path| [SURVEY, CONFIRM, VIEW].iter().any(|own| path.starts_with(own)))
     };
     baton_templates::add_tracking(
         html,

@@ -8,6 +8,7 @@
 //! * `/confirm/LINK`: `GET` shows the requested consent with a form to confirm it. `POST` records the consent.
 //! * `/sign-up/TOPIC`: `GET` shows the sign-up form, which other sites may embed. `POST` requests a confirmation from
 //!   the address.
+//! * `/view/LINK`: `GET` shows the email that had the link.
 //! * `/images/ID`: `GET` returns an uploaded image.
 //!
 //! Nothing about a customer is shown without a valid link. The pages store nothing in the browser and run no scripts.
@@ -19,6 +20,7 @@ mod page;
 mod preferences;
 mod sign_up;
 mod survey;
+mod view;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +34,7 @@ use axum::middleware::map_response;
 use axum::response::Response;
 use axum::routing::get;
 use baton_ports::preferences::{PreferenceService, PreferencesError};
-use baton_ports::public_paths::{CONFIRM, IMAGES, SIGN_UP, SURVEY, UNSUBSCRIBE};
+use baton_ports::public_paths::{CONFIRM, IMAGES, SIGN_UP, SURVEY, UNSUBSCRIBE, VIEW};
 use baton_ports::surveys::SurveyService;
 use tokio::sync::Semaphore;
 
@@ -61,6 +63,8 @@ struct PagesState {
     /// Sign-ups and images need no link, so they have their own permits and cannot crowd out unsubscribes.
     sign_up_permits: Semaphore,
     image_permits: Semaphore,
+    /// So do browser views, whose links people share.
+    view_permits: Semaphore,
 }
 
 /// Returns the routes, both with and without `path`. That is the path of the public URL, which a proxy may keep or
@@ -72,6 +76,7 @@ pub(crate) fn router(preferences: Arc<dyn PreferenceService>, surveys: Arc<dyn S
         permits: Semaphore::new(REQUESTS_MAX),
         sign_up_permits: Semaphore::new(REQUESTS_MAX),
         image_permits: Semaphore::new(IMAGE_READS_MAX),
+        view_permits: Semaphore::new(REQUESTS_MAX),
     });
     let router = crate::server::prefixes(path).fold(Router::new(), |router, before| {
         router
@@ -80,6 +85,7 @@ pub(crate) fn router(preferences: Arc<dyn PreferenceService>, surveys: Arc<dyn S
             .route(&format!("{before}{SIGN_UP}{{topic}}"), get(sign_up::serve).post(sign_up::serve))
             .route(&format!("{before}{IMAGES}{{name}}"), get(image::serve))
             .route(&format!("{before}{SURVEY}{{link}}"), get(survey::show).post(survey::answer))
+            .route(&format!("{before}{VIEW}{{link}}"), get(view::show))
     });
     // An unknown path is treated as a truncated link.
     let router = router.fallback(async |page: RecipientPage| page.error_response(&PreferencesError::InvalidLink));

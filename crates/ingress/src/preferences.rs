@@ -9,6 +9,7 @@ mod choices;
 mod opt_in;
 mod sign_up;
 mod suppression;
+mod view;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -134,6 +135,10 @@ impl PreferenceService for CustomerPreferences {
 
     fn sign_up(&self, submission: SignUpSubmission) -> BoxFuture<'_, Result<(), PreferencesError>> {
         self.request_confirmation(submission).boxed()
+    }
+
+    fn view(&self, link: String) -> BoxFuture<'_, Result<Option<String>, PreferencesError>> {
+        self.browser_view(link).boxed()
     }
 
     fn image(&self, id: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>> {

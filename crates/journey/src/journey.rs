@@ -25,6 +25,9 @@ use crate::schedule::{EntrySchedule, ScheduleKind};
 use crate::step::message::MessageStep;
 use crate::step::{JourneyStep, StepIndex, StepKind, StepTarget};
 
+/// The field of the template variable `message` that links to the browser view of an email.
+pub const VIEW_URL: &str = "view_url";
+
 /// One journey of one version.
 #[derive(Debug, Clone)]
 pub struct Journey {
@@ -86,13 +89,18 @@ impl Journey {
     /// Where an enrolment starts.
     pub const FIRST_STEP: StepIndex = StepIndex(0);
 
-    /// Returns the extra fields of the template variable `message` for a step: `why`, `confirm_url`, and the survey's
-    /// `question` and `answers`. `link` returns the public URL of a form, if there is one.
-    pub fn message_fields(&self, step: &StepId, link: impl Fn(FormLink) -> Option<String>) -> Fields {
+    /// Returns the extra fields of the template variable `message` for a step: `why`, `confirm_url`, the survey's
+    /// `question` and `answers`, and `view_url` if the message `has_view`. `link` returns the public URL of a page, if
+    /// there is one.
+    pub fn message_fields(&self, step: &StepId, has_view: bool, link: impl Fn(FormLink) -> Option<String>) -> Fields {
         let mut fields: Fields = self.why.iter().map(|why| ("why".to_owned(), Value::from(why.as_str()))).collect();
         let Some((_, JourneyStep { kind: StepKind::Message(message), .. })) = self.find(step) else { return fields };
         let confirm_url = message.confirm.as_ref().and_then(|_| link(FormLink::Confirmation));
         fields.extend(confirm_url.map(|url| ("confirm_url".to_owned(), Value::String(url))));
+        // A browser view would lack the sensitive values and the links to forms, which only the recipient may have.
+        if has_view && self.sensitive.is_empty() && message.confirm.is_none() && message.question.is_none() {
+            fields.extend(link(FormLink::BrowserView).map(|url| (VIEW_URL.to_owned(), Value::String(url))));
+        }
         if let Some(ask) = &message.question {
             let answer = |answer: u8| {
                 let url = link(FormLink::Answer(answer)).map(|url| ("url".to_owned(), Value::String(url)));

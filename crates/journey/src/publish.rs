@@ -132,7 +132,7 @@ fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentEr
     set.documents.extend(documents.iter().map(Document::name));
     taxonomy::compile(documents, &mut set.taxonomy, errors);
     set.topic_texts.extend(topic_texts::compile(documents, errors));
-    for brand in documents.iter().filter_map(|document| brand::compile(document, errors)) {
+    for brand in documents.iter().filter_map(|document| brand::compile(document, &set.taxonomy, errors)) {
         set.brand = Arc::new(brand);
     }
     set.names.extend(documents.iter().filter_map(|document| display_name(document, errors)));

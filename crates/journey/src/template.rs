@@ -34,6 +34,8 @@ pub struct Template {
     pub variables: Arc<BTreeMap<String, TemplateVariable>>,
     /// The open and click tracking of emails.
     pub tracking: Option<Tracking>,
+    /// Whether its emails can link to a copy of themselves for browsers.
+    pub has_browser_view: bool,
 }
 
 impl Template {

@@ -210,6 +210,10 @@ impl DataFormat {
     pub const ARCHIVE_PREDECESSORS: Self = Self(10);
     /// A consumer of the feed can be tied to an API key, and can begin at a restore.
     pub const CONSUMER_OPTIONS: Self = Self(10);
+    /// The brand has the tracking of new emails, and counts of an audience include time zones.
+    pub const COMPANY_DEFAULTS: Self = Self(10);
+    /// An email can list the items of a cart, and can link to a copy of itself for browsers.
+    pub const CARTS_AND_BROWSER_VIEWS: Self = Self(10);
 }
 
 impl fmt::Display for DataFormat {

@@ -6,7 +6,7 @@ use crate::identity::VISITOR_PREFIX;
 use crate::send::MessageStatus;
 use crate::text_id::{CustomerId, PurposeId};
 
-/// Open and click tracking for an email. Enable at least one of `opens` and `clicks`.
+/// Open and click tracking for an email. A template must enable at least one of `opens` and `clicks`.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tracking {

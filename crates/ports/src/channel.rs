@@ -92,7 +92,7 @@ pub struct DeliveryAttempt {
     pub attempt: u32,
     /// The recipient.
     pub customer_id: CustomerId,
-    /// The journey that sends it, if any.
+    /// The journey that sends it. A test send has none.
     pub journey: Option<JourneyId>,
     /// The channel it goes out on.
     pub channel: ChannelId,

@@ -33,8 +33,8 @@ pub trait UnsubscribeLinks: Send + Sync {
         address: Option<&CanonicalAddress>,
     ) -> Option<String>;
 
-    /// Returns the URL of a survey or confirmation form for `send`, which goes to `address`. Returns `None` if the page
-    /// is not configured.
+    /// Returns the URL of a survey, a confirmation form or the browser view for `send`, which goes to `address`. Returns
+    /// `None` if the page is not configured.
     fn form_link(
         &self,
         customer: &CustomerId,
@@ -75,6 +75,9 @@ pub trait PreferenceService: Send + Sync {
 
     /// Asks the owner of a valid email address to confirm a subscription. The result does not depend on the address.
     fn sign_up(&self, submission: SignUpSubmission) -> BoxFuture<'_, Result<(), PreferencesError>>;
+
+    /// Returns the HTML of the email behind a "View in browser" link, or `None` if the email is no longer stored.
+    fn view(&self, link: String) -> BoxFuture<'_, Result<Option<String>, PreferencesError>>;
 
     /// Returns the content of an uploaded image.
     fn image(&self, id: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>>;

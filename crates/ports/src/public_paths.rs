@@ -14,6 +14,9 @@ pub const SURVEY: &str = "/survey/";
 /// The path of double opt-in, below the public URL.
 pub const CONFIRM: &str = "/confirm/";
 
+/// The path of the browser views of emails, below the public URL.
+pub const VIEW: &str = "/view/";
+
 /// The path of sign-up forms, below the public URL.
 pub const SIGN_UP: &str = "/sign-up/";
 
@@ -31,5 +34,6 @@ pub fn for_form(form: FormLink) -> &'static str {
     match form {
         FormLink::Answer(_) => SURVEY,
         FormLink::Confirmation => CONFIRM,
+        FormLink::BrowserView => VIEW,
     }
 }

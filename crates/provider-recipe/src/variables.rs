@@ -24,8 +24,8 @@ const EMAIL_VARIABLES: [&str; 14] = [
     "unsubscribe_url",
 ];
 
-const SHORT_MESSAGE_VARIABLES: [&str; 9] =
-    ["to_digits", "title", "body", "body_escaped", "is_gsm", "data", "data_texts", "held", "device"];
+const SHORT_MESSAGE_VARIABLES: [&str; 10] =
+    ["to_digits", "title", "body", "body_escaped", "is_gsm", "is_test_send", "data", "data_texts", "held", "device"];
 
 /// The variables of `add` and `remove`.
 pub(crate) const LIST_VARIABLES: [&str; 7] = ["id", "uuid", "list", "key_name", "action", "members", "sha256"];

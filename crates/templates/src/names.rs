@@ -24,8 +24,9 @@ const LOOP_VARIABLES: [&str; 2] = ["forloop", "tablerowloop"];
 /// The fields that `message` always has.
 const MESSAGE: [&str; 7] = ["id", "channel", "journey", "step", "time", "timezone", "language"];
 
-/// The further fields of `message`, if its journey has `why` or its step has `ask` or `confirm`.
-const MESSAGE_EXTRAS: [&str; 4] = ["why", "question", "answers", "confirm_url"];
+/// The further fields of `message`, if its journey has `why`, its step has `ask` or `confirm`, or its template has
+/// `view_in_browser`.
+const MESSAGE_EXTRAS: [&str; 5] = ["why", "question", "answers", "confirm_url", "view_url"];
 
 /// The fields of `event`. Custom data is below `properties` and `context`.
 const EVENT: [&str; 5] = ["name", "message_id", "timestamp", "properties", "context"];

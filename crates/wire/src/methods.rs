@@ -210,6 +210,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/console/{page}", READ),
     unary("/unsubscribe/{link}", AccessRequirement::Nothing),
     unary("/survey/{link}", AccessRequirement::Nothing),
+    unary("/view/{link}", AccessRequirement::Nothing),
     unary("/confirm/{link}", AccessRequirement::Nothing),
     unary("/sign-up/{topic}", AccessRequirement::Nothing),
     unary("/images/{name}", AccessRequirement::Nothing),

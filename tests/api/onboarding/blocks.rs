@@ -1,6 +1,7 @@
 //! Emails from blocks, and uploaded images.
 
 use baton_wire::pb::v1 as pb;
+use serde_json::json;
 use tests::caller::TestCaller;
 use tests::waiting::eventually;
 
@@ -77,6 +78,41 @@ async fn blocks_and_the_brand_become_both_bodies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_cart_lists_the_items_of_its_event_in_the_exact_look_of_the_brand() {
+    let shop = OnboardingFixture::start().await;
+    let documents = r##"
+{kind: Brand, id: default, name: Kettle, colour: "#ff6a00", logo: "https://shop.example/logo.png"}
+---
+kind: Template
+id: cart
+subject: Your cart
+blocks: [{text: 2*50g or 3*100g}, {cart: {currency: EUR}}, {button: Order, link: "https://shop.example/cart"}]
+---
+{kind: Journey, id: cart, category: transactional, entry: {event: Cart}, steps: [{id: send, message: {channel: email, template: cart}}]}
+"##;
+    shop.caller.apply(documents).await;
+    let sencha = json!({"name": "<Sencha>", "price": 12.5, "quantity": 2, "url": "https://shop.example/s"});
+    let carts = [
+        (
+            json!({"products": [sencha, {"title": "Tin", "quantity": 1}]}),
+            "2 × <Sencha>, €12.50: https://shop.example/s\nTin\n",
+        ),
+        (json!({"name": "Assam", "price": 9}), "Assam, €9.00\n"),
+        (json!({}), ""),
+    ];
+    for (index, (properties, rows)) in carts.into_iter().enumerate() {
+        let traits = json!({"email": "a@x.org"});
+        shop.event(json!({"customer_id": "ada", "name": "Cart", "properties": properties, "traits": traits})).await;
+        let email = shop.sent_by(&format!("02T1{index}:00")).await.swap_remove(index);
+        let [text, html] = ["text", "html"].map(|part| email[part].as_str().unwrap());
+        assert_eq!(text.split("Order:").next().unwrap().trim(), format!("2*50g or 3*100g\n\n{rows}").trim());
+        assert_eq!(html.contains("&lt;Sencha&gt;"), index == 0, "{html}");
+        assert!(html.contains("background:#ff6a00;color:#000000") && html.contains("alt=\"Kettle\""), "{html}");
+        assert_eq!(html.matches(">Kettle<").count(), 1, "only the title has the name as text");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_problem_is_reported_once_at_its_block() {
     let shop = OnboardingFixture::start().await;
     for (block, problem) in [
@@ -87,6 +123,7 @@ async fn a_problem_is_reported_once_at_its_block() {
         ("{heading: '{{ custmer.name }}'}", "`custmer`"),
         ("{heading: A, divider: true}", "expected one of"),
         ("{products: {recommender: none}}", "`none`"),
+        ("{cart: {items: \"a'] %}\"}}", "name of one property"),
     ] {
         let file =
             shop.file("t.yaml", format!("kind: Template\nid: t\nsubject: S\nblocks:\n  - text: Fine\n  - {block}\n"));

@@ -99,6 +99,10 @@ async fn an_approved_post_appears_at_its_time() {
     fixture.advance("2030-03-05T08:01:00Z").await;
     let [post] = &mastodon.wait_for_requests().await[..] else { panic!("expected one post") };
     assert!(body(post)["status"].as_str().unwrap().starts_with("Our spring records"));
+    assert_eq!(body(post)["visibility"], "public");
+
+    fixture.run("template send-test launch-post --channel mastodon --customer company --to shop").await;
+    assert_eq!(body(mastodon.wait_for_requests().await.last().unwrap())["visibility"], "direct");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -55,6 +55,8 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
         {
             assert!(email.html.as_ref().unwrap().contains(own), "{own} is not in {email:?}");
         }
+        let view = email.text.split_once("/view/").unwrap().1.split_whitespace().next().unwrap();
+        assert!(company.visit(&format!("/view/{view}"), &[]).await.contains(email.link()));
         let outcome = match email.customer.as_str() {
             "bouncing" => "BOUNCED",
             "ada" => "CLICKED",

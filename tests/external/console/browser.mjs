@@ -27,6 +27,10 @@ export async function open(options = {}) {
 
 export const press = (place, name) => place.getByRole("button", { name, exact: true }).click();
 export const follow = (place, name) => place.getByRole("link", { name }).first().click();
+// The label of this button changes when the recipients have been counted.
+export const pressPublish = (page) => page.locator("button[value=publish]").click();
+// The visible preview of an email. A newer one may be loading behind it.
+export const previewOf = (place) => place.frameLocator("iframe:not(.loading)");
 export const sees = (place, text) => place.getByText(text).filter({ visible: true }).first().waitFor();
 
 export async function eventually(attempt) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { counts, eventually, follow, look, open, press, run, sees, withReason } from "./browser.mjs";
+import { counts, eventually, follow, look, open, press, pressPublish, run, sees, withReason } from "./browser.mjs";
 
 const { baton, ports } = JSON.parse(process.env.STAGE);
 const [grpc, peer, http] = ports.map((port) => `127.0.0.1:${port}`);
@@ -34,7 +34,7 @@ async function review(page) {
 }
 
 async function publish(page) {
-  await press(page, "Publish without approval");
+  await pressPublish(page);
   await sees(page, /Published\./);
 }
 
@@ -48,12 +48,11 @@ async function aBroadcastIsPausedCorrectedAndResumed() {
   const page = await open();
   await page.goto(`${root}/new?kind=Broadcast`);
   await field(page, "Name").fill("sale");
+  await page.getByLabel("Or copy a template").selectOption("welcome");
   await loading(page, press(page, "Create draft"));
   await field(page, "Send to").selectOption({ label: "All customers" });
   await page.getByLabel("As soon as it is published").check();
-  await field(page, "Template").focus();
-  await field(page, "Template").selectOption("welcome");
-  await eventually(async () => (await field(page, "Subject").inputValue()) === "Welcome");
+  assert.equal(await field(page, "Subject").inputValue(), "Welcome");
   await field(page, "Text").fill("Wrong");
   await review(page);
   await sees(page, "shows no unsubscribe link");
@@ -105,7 +104,6 @@ async function aCampaignIsDuplicatedAndRestored() {
   await page.getByLabel("Name of the copy").fill("Next sale");
   await press(page, "Duplicate");
   await sees(page, "Choose a date and a time.");
-  assert.equal(await field(page, "Template").inputValue(), "next-sale");
   assert.equal(await field(page, "Text").inputValue(), "Right");
 
   await page.goto(`${root}/versions?id=sale`);

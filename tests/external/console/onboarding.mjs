@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { readFileSync, readdirSync } from "node:fs";
 import { createServer } from "node:http";
 import PostalMime from "postal-mime";
-import { counts, eventually, follow, look, open, press, run, sees } from "./browser.mjs";
+import { counts, eventually, follow, look, open, press, pressPublish, previewOf, run, sees } from "./browser.mjs";
 
 const { baton, ports, smtp, mail } = JSON.parse(process.env.STAGE);
 const [grpc, http] = ports.map((port) => `127.0.0.1:${port}`);
@@ -51,7 +51,7 @@ async function command(page, name, menu) {
 
 async function publish(page) {
   await visit(page, "Review and");
-  await press(page, "Publish without approval");
+  await pressPublish(page);
   await sees(page, /^Published\.$/);
 }
 
@@ -63,7 +63,9 @@ async function create(page, name) {
 async function uploadImage(page, width, height) {
   const canvas = await open({ viewport: { width, height } });
   await canvas.setContent('<body style="height:100vh;margin:0;background:linear-gradient(#e3ebd8,#2c5a41)">');
-  await field(page, "Upload an image").setInputFiles({ name: "tea.png", mimeType: "image/png", buffer: await canvas.screenshot() });
+  // Bytes after the end of a PNG make it as heavy as a camera's photo.
+  const buffer = Buffer.concat([await canvas.screenshot(), Buffer.alloc(width > 1200 ? 3 << 20 : 0)]);
+  await field(page, "Upload an image").setInputFiles({ name: "tea.png", mimeType: "image/png", buffer });
   await canvas.close();
   await eventually(async () => (await page.getByLabel("URL of the").inputValue()).endsWith(".png"));
 }
@@ -83,7 +85,7 @@ async function read(email) {
 }
 
 async function theListAndTheBrandAreSetUp() {
-  const page = await open();
+  const page = await open({ timezoneId: "America/Los_Angeles" });
   await eventually(async () => (await page.goto(root)).url().endsWith("/start"));
   await fill(page, { "Name of the list": "Monthly newsletter", Description: "New teas, once a month" });
   await submit(page, "Save and continue");
@@ -94,7 +96,11 @@ async function theListAndTheBrandAreSetUp() {
   await page.getByLabel("Typeface").selectOption("serif");
   await look(page);
   await submit(page, "Save and continue");
-  await sees(page.frameLocator("iframe"), "Teehof 4");
+  await sees(previewOf(page), "Teehof 4");
+  await page.getByLabel("New emails track").selectOption("Opens and clicks");
+  await page.getByLabel("Currency of your orders").fill("eur");
+  await look(page);
+  await submit(page, "Save and continue");
 }
 
 async function aSpreadsheetIsImported() {
@@ -120,17 +126,17 @@ async function aNewsletterIsDesignedAndSent() {
   await page.goto(`${root}/start`);
   await create(page, "First Flush!");
   await page.getByLabel("As soon as it is published").check();
-  await command(page, "Measure revenue");
-  await field(page, "Currency, such as EUR").fill("EUR");
-  await saved(page);
-  await look(page);
-  await visit(page, "Back to the broadcast First Flush!");
   await visit(page, "Edit content");
-  await sees(page.frameLocator("iframe"), "Image: not finished");
-  await uploadImage(page, 1100, 300);
+  await sees(previewOf(page), "Image: not finished");
+  await uploadImage(page, 2200, 1400);
   await fill(page, { Subject: "The first flush is here", Description: "A tea garden" });
   await visit(page, /^Heading/);
+  const scrolled = (to) => previewOf(page).locator("html").evaluate((html, to) => (html.scrollTop = to ?? html.scrollTop), to);
+  await eventually(() => previewOf(page).locator("html").evaluate(() => document.readyState === "complete"));
+  await scrolled(40);
   await field(page, "Heading").fill("Spring, in a cup");
+  await sees(previewOf(page), "Spring, in a cup");
+  assert.equal(await scrolled(), 40, "the preview stays where it was");
   await visit(page, /^Text/);
   // A busy node shows the page without its suggestions.
   await eventually(async () => (await page.reload(), page.locator("[data-insert*=first_name]").count()));
@@ -146,10 +152,14 @@ async function aNewsletterIsDesignedAndSent() {
   await fill(page, { Label: "Taste it", Link: `${site}/tea` });
   await command(page, "Divider", "Add a block");
   await command(page, "Move up");
-  await command(page, "Opens and clicks");
-  await visit(page, "Back to the broadcast");
+  await visit(page, "Back to the broadcast First Flush!");
+  await visit(page, "Review and send");
   await counts(page, "#recipients", "2 of 2 will get it");
-  await publish(page);
+  for (const text of ["your postal address, Teehof 4", "Counts opens, clicks and orders within 7 days", "without a time zone, Baton uses yours: Los Angeles"]) {
+    await sees(page, text);
+  }
+  await look(page, "review");
+  await press(page, "Send to 2 people");
   await sees(page.locator("h1"), "First Flush!");
 }
 
@@ -163,12 +173,15 @@ async function aReaderOrdersAndTheRevenueIsReported() {
   await eventually(async () => (await page.goto(`${root}/messages`), (await page.locator("tbody .pill.good").count()) === 2));
 
   const reader = await read(email);
-  assert.equal(await reader.getByAltText("A tea garden").evaluate((image) => image.naturalWidth), 1100);
+  assert.equal(await reader.getByAltText("A tea garden").evaluate((image) => image.naturalWidth), 1200);
   await look(reader);
   assert.match(await reader.getByRole("link", { name: "Taste it" }).getAttribute("href"), /\/track\//);
   const [shop] = await Promise.all([reader.waitForEvent("popup"), follow(reader, "Taste it")]);
   await press(shop, "Order");
   await eventually(async () => (await page.goto(`${root}/insights`), /First Flush!.*742/s.test(await page.locator("main").innerText())));
+  await follow(reader, "View in browser");
+  await reader.waitForURL(/\/view\//);
+  await sees(reader, "Hello Ada");
   await page.goto(root);
   await sees(page.locator("h1"), "Overview");
 }

@@ -352,7 +352,8 @@ async function aMarketerAsksWhatPays() {
   await page.getByRole("link", { name: /^\d{4}-\d\d$/ }).first().click();
   await page.waitForURL(/from=\d{4}-\d\d-01&until=/);
   await follow(page, "Nobody enters cart-recovery");
-  await sees(page, "Nobody has entered the journey for 90 days");
+  // The demo's clock runs on while the review works, so the day on which it first notices the silence varies.
+  await sees(page, /Nobody has entered the journey for \d+ days/);
   await look(page, "proposal");
 }
 

@@ -2,7 +2,7 @@
 // and to check the results.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { counts, eventually, find, follow, look, open, press, run, sees, withReason } from "./browser.mjs";
+import { counts, eventually, find, follow, look, open, press, pressPublish, previewOf, run, sees, withReason } from "./browser.mjs";
 import { call, cli, consent, identify, identityProvider, ingest, key, root, sent, track, webhook } from "./shop.mjs";
 
 async function logIn(user, path = "overview", options = {}) {
@@ -32,15 +32,17 @@ async function command(page, name, menu) {
   await saved(page);
 }
 
-async function create(page, kind, name, starter) {
+async function create(page, kind, name, starter, template) {
   await follow(page, `${kind}s`);
   await visit(page, `New ${kind.toLowerCase()}`);
   await field(page, "Name").fill(name);
   if (starter) await page.getByLabel(starter).check();
+  if (template) await page.getByLabel("Or copy a template").selectOption(template);
   await Promise.all([page.waitForEvent("load"), press(page, "Create draft")]);
 }
 
 async function propose(page) {
+  await page.getByText("Ask a colleague to approve first").click();
   await field(page, "Note for the reviewer").fill("For the spring campaign");
   await press(page, "Ask for approval");
   await sees(page, "Your review");
@@ -80,9 +82,8 @@ async function aWelcomeJourneyIsBuiltAndApproved() {
   await look(page, "editor");
 
   await visit(page, "Edit content");
-  await command(page, "Add a design");
   await command(page, "Divider", "Add a block");
-  await sees(page.frameLocator("iframe"), "Hello Greta");
+  await sees(previewOf(page), "Hello Greta");
   await field(page, "Test address").fill("mara@shop.example");
   await page.keyboard.press("Enter");
   await sees(page, "The test was sent");
@@ -97,6 +98,8 @@ async function aWelcomeJourneyIsBuiltAndApproved() {
 
   await visit(page, "Review and publish");
   await counts(page, "#effect", /None|Enter/);
+  await counts(page, "#recipients", "could get it");
+  await sees(previewOf(page), "Thank you for joining us.");
   await look(page);
   await propose(page);
   await press(page, "Approve and publish");
@@ -117,6 +120,8 @@ async function aNewsletterIsScheduled() {
   await create(page, "Broadcast", "First flush");
   await field(page, "Send to").selectOption("regulars");
   await field(page, "Subject").fill("The first flush is here");
+  await sees(page, "This is still the starter’s text.");
+  await field(page, "Text").fill("Written before the test");
   await sees(page, "Choose a date and a time.");
   await field(page, "Date").fill("2026-03-03");
   await sees(page, "This time has passed.");
@@ -128,8 +133,10 @@ async function aNewsletterIsScheduled() {
   await page.getByLabel("Recipient’s time zone").check();
   await command(page, "Add an A/B test");
   await field(page, "Goal event").fill("Order Completed");
+  await sees(page, "Both variants have the same subject");
   await visit(page, "Message B");
-  await field(page, "Subject").fill("Picked nine days ago");
+  await field(page, "Subject of B").fill("Picked nine days ago");
+  await field(page, "Text").fill("Written after the test was added");
   await sees(page.locator(".envelope"), "Picked nine days ago");
   await page.evaluate(() => scrollTo(0, 0));
   await counts(page, "#recipients", "2 of 3 will get it");
@@ -138,15 +145,20 @@ async function aNewsletterIsScheduled() {
   await look(page, "broadcast");
   // With many customers, a count takes long. Nothing waits for it.
   await page.route("**/panel?*", () => {});
-  await visit(page, "Review and schedule");
+  await visit(page, "Review and send");
   await sees(page, "Counting…");
+  for (const [index, subject] of ["The first flush is here", "Picked nine days ago"].entries()) {
+    await sees(page.locator("figure").nth(index), subject);
+    await sees(previewOf(page.locator("figure").nth(index)), "Written after the test was added");
+  }
   await sees(page, "Tuesday 10 March 2026 at 09:00 local time");
-  await press(page, "Publish without approval");
+  await pressPublish(page);
   await sees(page, /Published\./);
   for (const [time, expected] of [["07:59", []], ["08:01", ["ada"]], ["13:01", ["ada", "ben"]]]) {
     cli("cluster", "advance-clock", `2026-03-10T${time}:00Z`);
     assert.deepEqual(["The first flush is here", "Picked nine days ago"].flatMap(recipients).sort(), expected.map((id) => `${id}@example.org`));
   }
+  assert.equal(sent().filter((line) => line.message.text.startsWith("Written after")).length, 2);
 }
 
 async function aBouncedReceiptIsFixed() {
@@ -199,10 +211,10 @@ async function aWinnerIsRolledOut() {
   await sees(page.locator("header"), "archived");
   await press(page, "Restore as a draft");
   await visit(page, "Review and publish");
-  await command(page, "Publish without approval");
+  await command(page, "Publish");
   await sees(page.locator("#notice"), "cancelled, archived or deleted");
   await page.getByLabel("Restore what").check();
-  await press(page, "Publish without approval");
+  await pressPublish(page);
   await sees(page.locator("header"), "running");
 }
 
@@ -261,7 +273,7 @@ async function nothingThatIsTypedIsLost() {
   await field(page, "Subject").fill("After the publish");
   await visit(page, "Review and publish");
   await sees(page, "While you were editing");
-  await command(page, "Publish without approval");
+  await command(page, "Publish");
   assert.match(await published("Template", "receipt"), /From Git/);
   await page.getByText("Discard the draft…").click();
   await press(page, "Discard");
@@ -270,7 +282,7 @@ async function nothingThatIsTypedIsLost() {
 
 async function everyStarterIsValidAndNoFormChangesItsDocument() {
   const page = await logIn("mara");
-  for (const starter of ["Abandoned cart", "Win-back", "Receipt"]) {
+  for (const starter of ["Abandoned cart", "Win-back", "Birthday", "Receipt"]) {
     await create(page, "Journey", `My ${starter}`, starter);
     assert.equal(await page.locator("header .pill.bad").count(), 0, starter);
   }
@@ -294,56 +306,43 @@ async function aCorrectedAddressKeepsItsComplaint() {
   await sees(page.locator("#addresses"), /complaint at the former address ben@example.org .* It stops marketing/);
 }
 
-async function variantBCopiesAPublishedTemplate() {
-  const page = await logIn("mara");
-  await create(page, "Broadcast", "Second flush");
-  await field(page, "Template").selectOption("receipt");
+async function variantBGetsItsOwnContent() {
+  await call("DefinitionService/Apply", { files: [{ name: "a", text: "{kind: Template, id: assam, subject: About Assam, text: Malty}" }] });
+  const page = await logIn("mara", "templates");
+  assert.deepEqual(await page.locator("tbody b").allInnerTexts(), ["assam"], "the others belong to campaigns");
+  await create(page, "Broadcast", "Second flush", undefined, "assam");
+  await field(page, "Send to").selectOption("regulars");
   await command(page, "Add an A/B test");
+  assert.equal(await page.getByRole("link", { name: "Edit segment" }).count(), 0, "other campaigns use it");
+  await field(page, "Subject of B").fill("");
+  await sees(page, "Enter a subject for each variant.");
+  await field(page, "Subject of B").fill("About Darjeeling");
+  await command(page, "Give B its own content");
+  await field(page, "Text").fill("Only for A");
   await visit(page, "Message B");
-  assert.equal(await field(page, "Subject").inputValue(), "From Git");
+  assert.deepEqual(await Promise.all(["Subject", "Text"].map((name) => field(page, name).inputValue())), ["About Darjeeling", "Malty"]);
+  await command(page, "Remove B");
+  assert.equal(await field(page, "Subject").inputValue(), "About Assam");
+  await visit(page, "Review and send");
+  await sees(page.locator(".checklist .bad").first(), /Choose a date|required/);
+  assert.ok(await page.locator("button[value=publish]").isDisabled());
+
+  await page.goto(`${root}/edit?draft=Journey/my-win-back`);
+  await visit(page, "Add a step after Entry");
+  await command(page, "assam", "Send a copy of a template");
+  assert.equal(await field(page, "Text").inputValue(), "Malty");
 }
 
-async function aChosenTemplateSurvivesSlowAndLostSaves() {
-  const template = (id) => ({ name: id, text: `{kind: Template, id: ${id}, subject: About ${id}, text: Hello}` });
-  await call("DefinitionService/Apply", { files: ["assam", "oolong", "sencha"].map(template) });
+async function anSmsNeedsItsOwnConsent() {
+  await ingest([identify("ada", { phone: "+4915112345601" })]);
   const page = await logIn("mara");
-  await create(page, "Broadcast", "Late choice");
-  const choice = field(page, "Template");
-  const subject = field(page, "Subject");
-  const duringSave = (act) => page.route("**/save", (route) => act().then(() => route.continue()), { times: 1 });
-  async function hasCopyOf(id) {
-    await saved(page);
-    assert.equal(await subject.inputValue(), `About ${id}`);
-    assert.equal(await choice.inputValue(), "late-choice");
-  }
-
-  await duringSave(() => choice.selectOption("assam"));
-  await field(page, "Date").fill("2026-12-01");
-  await hasCopyOf("assam");
-
-  await duringSave(() => subject.focus());
-  await choice.selectOption("oolong");
-  await hasCopyOf("oolong");
-
-  await page.route("**/save", (route) => route.fetch().then(() => route.abort()), { times: 1 });
-  await choice.selectOption("sencha");
-  await hasCopyOf("sencha");
-
-  await choice.focus();
-  await duringSave(() => typed);
-  const typed = choice.selectOption("assam").then(() => subject.fill("Typed at once"));
-  await typed;
-  await saved(page);
-  assert.equal(await subject.inputValue(), "Typed at once");
-
-  // The command moves the message, so a choice could not be kept.
-  let shown;
-  await duringSave(async () => {
-    await choice.press("ArrowDown");
-    shown = await choice.inputValue();
-  });
-  await command(page, "Add an A/B test");
-  assert.equal(shown, "late-choice");
+  await create(page, "Broadcast", "Flash sale", "SMS");
+  await page.getByLabel("As soon as it is published").check();
+  await field(page, "Preview as").fill("ada");
+  await sees(page, "This is still the starter’s text.");
+  await field(page, "Text").fill("All our teas are half price until Sunday night, in the shop and online. {{ unsubscribe_url }}");
+  await sees(page, "As an SMS: 2 parts");
+  await counts(page, "#recipients", /0 of \d+ will get it/);
 }
 
 async function aBroadcastIsProposedAndEditedAgain() {
@@ -351,7 +350,7 @@ async function aBroadcastIsProposedAndEditedAgain() {
   await create(page, "Broadcast", "Third flush");
   await field(page, "Send to").selectOption("regulars");
   await field(page, "Date").fill("2026-04-01");
-  await visit(page, "Review and schedule");
+  await visit(page, "Review and send");
   const { name, files, base_version } = await call("DraftService/Get", { name: "Broadcast/third-flush" });
   await propose(page);
   const number = new URL(page.url()).searchParams.get("id");
@@ -367,8 +366,7 @@ async function aBroadcastIsProposedAndEditedAgain() {
 
 async function anApproverSeesTheBroadcastAndItsPastDate() {
   const author = await logIn("mara", "edit?draft=Broadcast/third-flush&doc=Template/third-flush");
-  await command(author, "Add a design");
-  await visit(author, "Review and schedule");
+  await visit(author, "Review and send");
   await propose(author);
   const page = await logIn("jonas", "broadcasts");
   await look(page);
@@ -378,7 +376,7 @@ async function anApproverSeesTheBroadcastAndItsPastDate() {
   await counts(page, "#recipients", "1 of 3 will get it");
   await field(page, "Preview as").fill("ada");
   await Promise.all([page.waitForEvent("load"), press(page, "Show")]);
-  await sees(page.frameLocator("iframe"), "Hello Ada");
+  await sees(previewOf(page), "Hello Ada");
   cli("cluster", "advance-clock", "2026-04-01T10:00:00Z");
   await press(page, "Approve and publish");
   await sees(page, "Nothing was published");
@@ -394,14 +392,13 @@ async function aCancelledBroadcastReturnsOnlyOnPurpose() {
   const page = await logIn("mara");
   // A double click sends the form twice.
   await page.route("**/create", (route) => route.fetch().then(() => route.continue()));
-  await create(page, "Broadcast", "Autumn");
+  await create(page, "Broadcast", "Autumn", undefined, "assam");
   await field(page, "Send to").selectOption("regulars");
   await field(page, "Date").fill("2026-10-01");
-  await field(page, "Template").selectOption("welcome");
-  await visit(page, "Review and schedule");
-  await press(page, "Publish without approval");
+  await visit(page, "Review and send");
+  await pressPublish(page);
   await sees(page.locator("header"), "scheduled");
-  assert.equal((await published("Template", "autumn")).replace("id: autumn", "id: welcome"), await published("Template", "welcome"));
+  assert.equal((await published("Template", "autumn")).replace("id: autumn", "id: assam"), await published("Template", "assam"));
   await visit(page, "Broadcasts");
   await sees(page.locator("tr", { hasText: "scheduled" }), "To regulars, on Thursday 1 October 2026 at 09:00 local time");
   await visit(page, "autumn");
@@ -412,7 +409,7 @@ async function aCancelledBroadcastReturnsOnlyOnPurpose() {
   await page.getByText("Archive…").click();
   await press(page, "Archive");
   await press(page, "Restore as a draft");
-  await visit(page, "Review and schedule");
+  await visit(page, "Review and send");
   await page.getByLabel("Restore what").check();
   await propose(page);
   await sees(page, "this broadcast was cancelled");
@@ -433,7 +430,7 @@ async function anApproverSeesTheBroadcastWhoseAudienceChanges() {
   cli("delete", "journey", "winter");
   cli("delete", "segment", "few");
   await visit(page, "Review and publish");
-  await press(page, "Publish without approval");
+  await pressPublish(page);
   await sees(page, "tick “Restore”");
 }
 
@@ -484,7 +481,8 @@ async function aReceiptKeepsItsKey() {
 
 async function aDesignKeepsAllText() {
   const page = await logIn("mara");
-  await create(page, "Template", "Sale");
+  await create(page, "Template", "Sale", "Plain text");
+  await field(page, "Subject").fill("Sale");
   await field(page, "Text").fill("Code TEA20\nUnsubscribe: {{ unsubscribe_url }}");
   await command(page, "Add a design");
   assert.match(await field(page.locator(".block"), "Text").inputValue(), /TEA20/);
@@ -603,9 +601,9 @@ await eventually(() => sent().length);
 await run([
   aWelcomeJourneyIsBuiltAndApproved, aNewsletterIsScheduled, aBouncedReceiptIsFixed, aWinnerIsRolledOut, messagesAreListedByTime,
   aSegmentIsChangedWithoutScriptsOrAMouse, nothingThatIsTypedIsLost, everyStarterIsValidAndNoFormChangesItsDocument,
-  aCorrectedAddressKeepsItsComplaint, variantBCopiesAPublishedTemplate, aBroadcastIsProposedAndEditedAgain, aReceiptKeepsItsKey,
+  aCorrectedAddressKeepsItsComplaint, variantBGetsItsOwnContent, aBroadcastIsProposedAndEditedAgain, aReceiptKeepsItsKey,
   aDesignKeepsAllText, aSaveSurvivesALostOrLateResponse, rulesWarnOfSlips, anApproverSeesTheBroadcastAndItsPastDate,
   aCancelledBroadcastReturnsOnlyOnPurpose, aCorrectionSparesOldMessagesAndOtherCustomers, aDurationKeepsItsUnitAndTheFocus,
   anApproverSeesTheBroadcastWhoseAudienceChanges, loginsDoNotQueueBehindASlowProvider, theOtherPagesAreLookedAt,
-  aChosenTemplateSurvivesSlowAndLostSaves, longCountsBeginWithAnEstimate, groupsDecideWhoMayDoWhat,
+  anSmsNeedsItsOwnConsent, longCountsBeginWithAnEstimate, groupsDecideWhoMayDoWhat,
 ]);

@@ -36,6 +36,7 @@ impl ClusterService {
             merge_subscribers: topology.merge.subscribers.name().to_owned(),
             merge_blocked_ids: topology.merge.blocked_ids.clone(),
             test_clock: self.test_clock.is_some(),
+            format: self.system.format().0,
         })
     }
 

@@ -7,16 +7,19 @@ use std::sync::Arc;
 use baton_control::definitions::template_source;
 use baton_customer::{Customer, SampleOptions};
 use baton_delivery::links::MessageLinks;
+use baton_governance::destination;
 use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
-use baton_journey::step::StepKind;
+use baton_journey::journey::VIEW_URL;
 use baton_model::event::Event;
+use baton_model::form_link::FormLink;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::SendId;
 use baton_model::language::Language;
 use baton_model::sms;
+use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
-use baton_model::text_id::{ChannelId, CustomerId, JourneyId, StepId, TemplateId};
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId, StepId, TemplateId, TopicId};
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 use baton_ports::errors::QueryError;
@@ -116,11 +119,16 @@ struct PreparedPreview {
     channel: Option<ChannelId>,
     step: Option<(JourneyId, StepId)>,
     event: String,
+    links: MessageLinks,
+    customer: CustomerId,
+    /// The step's topic and the recipient's address determine the length of the real links.
+    topic: Option<TopicId>,
+    address: Option<CanonicalAddress>,
 }
 
 impl PreparedPreview {
     fn render(self, definitions: &Definitions) -> Result<pb::TemplatePreview, QueryError> {
-        let Self { request, channel, step, event } = self;
+        let Self { request, channel, step, event, links, customer, topic, address } = self;
         let templates = TemplateSet::for_template(&request.template, &|id| template_source(definitions, id));
         let message = templates.preview(&request);
         let message = message.map_err(|error| QueryError::Invalid { field: "template", message: error.to_string() })?;
@@ -140,8 +148,9 @@ impl PreparedPreview {
         let (journey, step) = step.map(|(journey, step)| (journey.to_string(), step.to_string())).unwrap_or_default();
         let hole = |PreviewProblem { part, variable, reason }| pb::Hole { part, variable, reason };
         let kind = channel.as_ref().and_then(|id| definitions.taxonomy.channels.get(id)).map(|channel| channel.kind);
+        let sms = text.as_deref().filter(|_| kind == Some(ChannelKind::Sms));
         Ok(pb::TemplatePreview {
-            sms: text.as_deref().filter(|_| kind == Some(ChannelKind::Sms)).map(sms_size),
+            sms: sms.map(|text| sms_size(&links.with_real_lengths(text, &customer, topic.as_ref(), address.as_ref()))),
             holes: holes.into_iter().map(hole).collect(),
             from: from.unwrap_or_default(),
             reply_to: reply_to.unwrap_or_default(),
@@ -191,9 +200,22 @@ impl PreviewContext {
         let mut message =
             message_fields(channel, sample.step.as_ref().map(|(journey, step)| [journey.as_str(), step.as_str()]), at);
         message.extend(current.locale_fields(&zone));
+        let has_view = is_mail && known.has_browser_view;
         if let Some((journey, (_, step))) = journey.zip(sample.step.as_ref()) {
-            message.extend(journey.message_fields(step, |form| self.links.test_form_link(form)));
+            message.extend(journey.message_fields(step, has_view, |form| self.links.test_form_link(form)));
+        } else if has_view {
+            message.extend(
+                self.links.test_form_link(FormLink::BrowserView).map(|url| (VIEW_URL.to_owned(), url.as_str().into())),
+            );
         }
+        // Without a step, the template can be sent under any topic.
+        let topic = match &sample.step {
+            Some((journey, step)) => topic_of(current, journey, step),
+            None => current.taxonomy.topics.keys().max_by_key(|id| id.as_str().len()).cloned(),
+        };
+        let country = environment.settings.default_country.as_deref();
+        let address =
+            channel.and_then(|channel| destination::from_address(channel.kind, &to, &profile.traits, country));
         let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         let request = RenderRequest {
             version: current.version,
@@ -201,10 +223,7 @@ impl PreviewContext {
             form: if is_mail { MessageFormat::Email { from: None } } else { MessageFormat::Note },
             to,
             language,
-            unsubscribe: self
-                .links
-                .test_link()
-                .filter(|_| sample.step.as_ref().is_none_or(|(journey, step)| has_topic(current, journey, step))),
+            unsubscribe: self.links.test_link().filter(|_| sample.step.is_none() || topic.is_some()),
             variables: TemplateVariables {
                 customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),
                 event: sample.event,
@@ -213,7 +232,16 @@ impl PreviewContext {
                 message,
             },
         };
-        Ok(PreparedPreview { request, channel: channel.map(|channel| channel.id.clone()), step: sample.step, event })
+        Ok(PreparedPreview {
+            request,
+            channel: channel.map(|channel| channel.id.clone()),
+            step: sample.step,
+            event,
+            links: self.links.clone(),
+            customer: customer.id().clone(),
+            topic,
+            address: address.map(|destination| destination.address),
+        })
     }
 
     /// Returns the requested channel, or else the step's channel, or else one that suits the template.
@@ -241,13 +269,9 @@ fn sms_size(text: &str) -> pb::SmsSize {
     }
 }
 
-/// Whether customers can unsubscribe from what a step sends.
-fn has_topic(current: &Definitions, journey: &JourneyId, step: &StepId) -> bool {
-    let steps = current.journeys.get(journey).into_iter().flat_map(|journey| &journey.steps);
-    steps.filter(|known| known.id == *step).any(|step| match &step.kind {
-        StepKind::Message(message) => message.topic.is_some(),
-        _ => false,
-    })
+/// The topic from which the recipients of a step's message can unsubscribe.
+fn topic_of(current: &Definitions, journey: &JourneyId, step: &StepId) -> Option<TopicId> {
+    current.journeys.get(journey)?.messages().find(|(id, _)| *id == step)?.1.topic.clone()
 }
 
 fn no_template(template: &TemplateId, current: &Definitions) -> QueryError {

@@ -161,18 +161,27 @@ impl InternalClient {
 
     /// The address to which a message went, followed by those of its copies. Empty if they are no longer known.
     pub async fn recipients_of(&self, customer: &CustomerId, send: SendId) -> Result<Vec<String>, InternalCallError> {
+        let Some(pb::MessageContent { to, extras, .. }) = self.content_of(customer, send).await? else {
+            return Ok(Vec::new());
+        };
+        let pb::EmailExtras { cc, bcc, .. } = extras.unwrap_or_default();
+        Ok([vec![to], cc, bcc].concat())
+    }
+
+    /// The content of a message, with test links in the place of its signed ones. `None` if it is no longer known.
+    pub async fn content_of(
+        &self,
+        customer: &CustomerId,
+        send: SendId,
+    ) -> Result<Option<pb::MessageContent>, InternalCallError> {
         let request = pb::GetMessageContentRequest {
             workspace: 0,
             customer_id: customer.to_string(),
             message_id: send.to_string(),
         };
         match self.messages.get_content(with_timeout(request)).await {
-            Ok(content) => {
-                let pb::MessageContent { to, extras, .. } = content.into_inner();
-                let pb::EmailExtras { cc, bcc, .. } = extras.unwrap_or_default();
-                Ok([vec![to], cc, bcc].concat())
-            }
-            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(Vec::new()),
+            Ok(content) => Ok(Some(content.into_inner())),
+            Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
             Err(status) => Err(status.into()),
         }
     }

@@ -6,6 +6,7 @@ mod delivery;
 mod duplicates;
 mod parallel;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -49,16 +50,23 @@ const KEPT_OUT: usize = 3;
 const MISSING: usize = 4;
 const CHARGES: usize = 5;
 const DUPLICATES: usize = 6;
+const ZONES: usize = 7;
 
 /// The most missing values that are listed. Their names can come from data.
 const MISSING_MAX: usize = 20;
+
+/// The most time zones that are listed by name, so that a token stays short enough for a URL.
+const ZONES_MAX: usize = 64;
+
+/// The name under which further time zones are counted.
+const OTHER_ZONES: &str = "other";
 
 /// The counts in a page token: for each field of the response, a list of reason, count and example customers. Earlier
 /// releases read only tokens with four lists, so empty lists after those are left out.
 type TokenCounts = Vec<Vec<(String, u64, Vec<String>)>>;
 
 /// The counts of a response.
-type AudienceTotals = [Vec<pb::Count>; 7];
+type AudienceTotals = [Vec<pb::Count>; 8];
 
 /// What is counted.
 enum AudienceSubject {
@@ -79,7 +87,7 @@ type CountsByReason = BTreeMap<String, StatsCell>;
 #[derive(Default)]
 struct AudiencePage {
     /// In the order of the response's fields.
-    counts: [CountsByReason; 7],
+    counts: [CountsByReason; 8],
     /// The last customer scanned, or `None` at the end of the shard.
     after: Option<CustomerId>,
     /// The customers who would get the message at their own email address or phone number.
@@ -155,9 +163,13 @@ impl JourneyService {
             for (counts, more) in all.iter_mut().zip(counts) {
                 add_counts(counts, more.into_iter().map(|(reason, sum)| count(reason, &sum)));
             }
-            if self.system.format() < DataFormat::CAMPAIGNS {
-                all[MISSING..].iter_mut().for_each(Vec::clear);
+            // Nodes of an earlier release drop the lists that they do not know, so these would be incomplete.
+            for (format, first) in [(DataFormat::CAMPAIGNS, MISSING), (DataFormat::COMPANY_DEFAULTS, ZONES)] {
+                if self.system.format() < format {
+                    all[first..].iter_mut().for_each(Vec::clear);
+                }
             }
+            bound_zones(&mut all[ZONES]);
             let (searched_shards, progress) = cursor.advance(after);
             let cursor = serde_json::json!([searched_shards, progress, for_token(&all)]).to_string();
             let next_page_token =
@@ -219,11 +231,27 @@ fn find_journey(
     Err(QueryError::Invalid { field: "step", message })
 }
 
-fn response(
-    [sent, held, not_sent, kept_out, mut missing_values, charges, duplicate_addresses]: AudienceTotals,
-) -> pb::Audience {
+fn response(totals: AudienceTotals) -> pb::Audience {
+    let [sent, held, not_sent, kept_out, mut missing_values, charges, duplicate_addresses, time_zones] = totals;
     missing_values.truncate(MISSING_MAX);
-    pb::Audience { sent, held, not_sent, kept_out, missing_values, charges, duplicate_addresses, ..Default::default() }
+    pb::Audience {
+        sent,
+        held,
+        not_sent,
+        kept_out,
+        missing_values,
+        charges,
+        duplicate_addresses,
+        time_zones,
+        ..Default::default()
+    }
+}
+
+/// Counts the smallest time zones together if there are too many. Customers without a zone keep their own count.
+fn bound_zones(zones: &mut Vec<pb::Count>) {
+    zones.sort_by_key(|zone| (!zone.name.is_empty(), zone.name == OTHER_ZONES, Reverse(zone.count)));
+    let further = zones.split_off(zones.len().min(ZONES_MAX));
+    add_counts(zones, further.into_iter().map(|zone| pb::Count { name: OTHER_ZONES.to_owned(), ..zone }));
 }
 
 fn list_name(request: &pb::GetAudienceRequest) -> String {

@@ -25,7 +25,19 @@ impl JourneyService {
         }
         let mut report = Box::pin(self.definitions.apply(&request)).await?;
         self.count_outdated(&mut report.consequences).await;
+        self.omit_finished_broadcasts(&mut report).await;
         Ok(report)
+    }
+
+    /// A change to a policy, a segment or a template does not make a finished broadcast send anything.
+    async fn omit_finished_broadcasts(&self, ApplyReport { changed, consequences, .. }: &mut ApplyReport) {
+        let is_changed = |message: &pb::MessageStep| {
+            changed.iter().any(|change| change.name.strip_prefix("Journey/") == Some(&message.journey))
+        };
+        if !consequences.messages.iter().all(is_changed) {
+            let finished = Box::pin(self.finished_broadcasts()).await;
+            consequences.messages.retain(|message| is_changed(message) || !finished.contains(&message.journey));
+        }
     }
 
     /// Adds a warning for each journey with customers who keep an earlier text.

@@ -11,16 +11,13 @@ const COUNT_FOR_MS = 3000;
 
 // The inputs of a document have JSON arrays as names, which begin with their codec.
 const isSaved = (input) => /^(\[|view\.)/.test(input.name ?? "");
-const isTemplateChoice = (name) => name.endsWith('.message.template"]');
-const isTemplateContent = (name) => name.includes(',"Template/');
 
 // Updates `node` to match `fresh`. It keeps the focus, open menus, loaded panels, and the inputs for which `isInUse` is
 // true.
 function morph(node, fresh, isInUse) {
   if (node.nodeName !== fresh.nodeName || node.name !== fresh.name) return node.replaceWith(fresh);
   if (node.nodeType !== Node.ELEMENT_NODE) return void (node.nodeValue === fresh.nodeValue || (node.nodeValue = fresh.nodeValue));
-  // A new `src` would add an entry to the browser's history.
-  if (node.matches("iframe") && !node.isEqualNode(fresh)) return node.replaceWith(fresh);
+  if (node.dataset.frame && fresh.dataset.frame) return void (node.dataset.frame === fresh.dataset.frame || replaceFrame(node, fresh));
   const keepsPanel = node.dataset.load && fresh.dataset.load;
   const isInput = node.matches("input:not([type=hidden]), select, textarea");
   // A document cannot hold the unit of a duration without its amount.
@@ -38,6 +35,39 @@ function morph(node, fresh, isInUse) {
   if (isInput && node.value !== value) node.value = value;
   if (node.selectedIndex < 0) node.value = node.querySelector("[selected]")?.value;
   if (isInput) node.checked = checked;
+}
+
+// Loads a newer preview behind the visible one, and shows it at the same scroll position.
+function replaceFrame(holder, fresh) {
+  holder.dataset.frame = fresh.dataset.frame;
+  holder.querySelector(".loading")?.remove();
+  fresh.firstElementChild.classList.add("loading");
+  holder.append(fresh.firstElementChild);
+}
+
+// A review shows the whole email. The editor keeps the scroll position, or else shows the open block.
+function showFrame(frame) {
+  const [content, old] = [frame.contentDocument, frame.previousElementSibling];
+  if (content && frame.closest(".variants")) {
+    frame.style.height = `${Math.ceil(content.documentElement.getBoundingClientRect().height)}px`;
+  } else if (content) {
+    const block = content.querySelector(`.block-${Number(new URL(frame.src).searchParams.get("block"))}`);
+    frame.contentWindow.scrollTo(0, old?.contentDocument ? old.contentWindow.scrollY : (block?.getBoundingClientRect().top ?? 0) - 160);
+  }
+  old?.remove();
+  frame.classList.remove("loading");
+}
+
+document.addEventListener("load", ({ target }) => target.matches?.("[data-frame] > iframe") && showFrame(target), true);
+for (const frame of document.querySelectorAll("[data-frame] > iframe")) {
+  if (frame.contentDocument?.readyState === "complete" && frame.contentDocument.URL === frame.src) showFrame(frame);
+}
+
+// Names the number of recipients on the button that sends a broadcast, once that number is exact.
+function labelSendButton() {
+  const button = document.querySelector("[data-send]");
+  const people = document.querySelector("#recipients :not([aria-busy=true]) > [data-recipients]")?.dataset.recipients;
+  if (button) button.textContent = people ? `Send to ${people}` : button.dataset.send;
 }
 
 // The source URL of each panel, and the controller that aborts its requests.
@@ -62,12 +92,14 @@ async function loadPanel(panel, address, milliseconds) {
     panel.replaceChildren(Object.assign(document.createElement("a"), { href: address, rel: "next", textContent: "Not available. Try again" }));
   }
   panel.ariaBusy = false;
+  labelSendButton();
 }
 
 function loadPanels() {
   for (const panel of document.querySelectorAll("[data-load]")) {
     if (panels.get(panel)?.source !== panel.dataset.load) loadPanel(panel, panel.dataset.load, COUNT_FOR_MS);
   }
+  labelSendButton();
 }
 
 addEventListener("click", (event) => {
@@ -109,7 +141,7 @@ function edit(form) {
       history[isOtherDocument ? "pushState" : "replaceState"](null, "", shown);
       document.title = page.title;
       if (command) for (const menu of form.querySelectorAll(".menu[open]")) closeMenu(menu);
-      update(page, body, command);
+      update(page, command);
       if (changed.size) say("Saving…");
       if (isOtherDocument) scrollTo(0, 0);
       loadPanels();
@@ -125,15 +157,11 @@ function edit(form) {
     return Boolean(shown);
   }
 
-  // Shows the response to the request `body`. An input keeps its value if that is newer than the request. So does the
-  // focused one, unless a command or the copy of a chosen template has replaced it.
-  function update(page, body, command) {
-    const hasCopied = [...page.querySelectorAll("select")].some((input) => isTemplateChoice(input.name) && input.value !== body.get(input.name));
-    morph(document.getElementById("main"), page.getElementById("main"), (input) => {
-      const isReplaced = isTemplateChoice(input.name) || (hasCopied && isTemplateContent(input.name));
-      if (isReplaced) return changed.has(input.name) && input.value !== body.get(input.name);
-      return changed.has(input.name) || (!command && input.name === document.activeElement.name);
-    });
+  // Shows a response. An input keeps its value if that is newer than the request. So does the focused one, unless a
+  // command has replaced it.
+  function update(page, command) {
+    const isInUse = (input) => changed.has(input.name) || (!command && input.name === document.activeElement.name);
+    morph(document.getElementById("main"), page.getElementById("main"), isInUse);
   }
 
   function closeMenu(menu) {
@@ -147,8 +175,6 @@ function edit(form) {
     say("Saving…");
     saveIn(SAVE_AFTER_MS);
   });
-  // A chosen template replaces the text that is saved with it, so the choice is saved before the user types more.
-  form.addEventListener("focusin", () => [...changed].some(isTemplateChoice) && save());
   form.addEventListener("focusin", ({ target }) => target.name?.startsWith("[") && target.setRangeText && (lastInput = target));
   // In an input that is not saved, Enter presses the adjacent button instead of the form's first button.
   form.addEventListener("keydown", (event) => {
@@ -205,4 +231,8 @@ function edit(form) {
 
 document.documentElement.classList.add("has-script");
 document.querySelectorAll("#editor").forEach(edit);
+for (const select of document.querySelectorAll("[data-suggest-zone]")) {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  if ([...select.options].some(({ value }) => value === timeZone)) select.value = timeZone;
+}
 loadPanels();

@@ -17,8 +17,38 @@ async function upload(input, address, body, { signal, onText } = {}) {
   return text;
 }
 
+// Twice the width of an email, for sharp screens.
+const IMAGE_WIDTH_MAX = 1200;
+
+// Returns a photo in a size and a format that suit an email. A GIF may be animated, so it stays as it is.
+async function reduced(file, bytesMax) {
+  const image = file.type === "image/gif" ? undefined : await createImageBitmap(file).catch(() => undefined);
+  const suits = file.size <= bytesMax && image?.width <= IMAGE_WIDTH_MAX && ["image/png", "image/jpeg"].includes(file.type);
+  if (!image || suits) return file;
+  for (let scale = Math.min(1, IMAGE_WIDTH_MAX / image.width); ; scale *= 0.8) {
+    const canvas = new OffscreenCanvas(Math.ceil(image.width * scale), Math.ceil(image.height * scale));
+    const context = canvas.getContext("2d");
+    context.imageSmoothingQuality = "high";
+    context.drawImage(image, 0, 0, canvas.width, canvas.height);
+    // A PNG keeps its transparency if it fits. A JPEG would turn that black.
+    let blob = file.type === "image/png" ? await canvas.convertToBlob() : undefined;
+    if (!(blob?.size <= bytesMax)) {
+      Object.assign(context, { globalCompositeOperation: "destination-over", fillStyle: "#fff" }).fillRect(0, 0, canvas.width, canvas.height);
+      blob = await canvas.convertToBlob({ type: "image/jpeg", quality: 0.85 });
+    }
+    if (blob.size <= bytesMax) return new File([blob], file.name, { type: blob.type });
+  }
+}
+
 addEventListener("change", async ({ target }) => {
   if (!target.matches("[data-image]") || !target.files.length) return;
+  const files = new DataTransfer();
+  target.setCustomValidity("The image is still being reduced.");
+  files.items.add(await reduced(target.files[0], Number(target.dataset.bytesMax)).catch(() => target.files[0]));
+  target.files = files.files;
+  target.setCustomValidity("");
+  // An input with a name is sent with its form.
+  if (target.name) return;
   const chooser = target.closest(".drop");
   const say = (text) => (chooser.querySelector("[role=status]").textContent = text);
   const body = new FormData();

@@ -14,7 +14,7 @@ use super::{template, translations};
 use crate::components::text::{object, prose};
 use crate::page_url::PageUrl;
 
-/// The last paragraph of the plain starters, which the footer replaces.
+/// The usual last paragraph of a plain email, which the footer replaces.
 const UNSUBSCRIBE: &str = "{% if unsubscribe_url %}Unsubscribe: {{ unsubscribe_url }}{% endif %}";
 
 const OPERATORS: [(&str, &str); 5] =
@@ -69,7 +69,7 @@ pub(super) fn list(form: &DocumentForm<'_>, language: &str) -> Markup {
                     }
                 }
             } }
-            @if language.is_empty() { (form.menu("Add a block", kinds().map(|(label, block)| (label, EditorCommand::InsertBlock(next, block))))) }
+            @if language.is_empty() { (form.menu("Add a block", kinds().map(|(label, block)| (label, EditorCommand::InsertBlock(next, form.editor.draft.defaults.block(block)))))) }
             (of_brand("Footer", "Postal address and unsubscribe link"))
         }
     }
@@ -129,7 +129,7 @@ pub(super) fn missing_products(template: &Value, preview: &pb::TemplatePreview) 
 }
 
 /// The label and the empty form of each kind of block.
-fn kinds() -> [(&'static str, Value); 8] {
+fn kinds() -> [(&'static str, Value); 9] {
     [
         ("Heading", json!({"heading": ""})),
         ("Text", json!({"text": ""})),
@@ -137,6 +137,7 @@ fn kinds() -> [(&'static str, Value); 8] {
         ("Button", json!({"button": ""})),
         ("Image beside text", json!({"image": "", "text": ""})),
         ("Products", json!({"products": {"catalog": ""}})),
+        ("Cart", json!({"cart": {}})),
         ("Divider", json!({"divider": true})),
         ("Custom MJML", json!({"mjml": ""})),
     ]
@@ -164,6 +165,13 @@ fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Markup {
         @if has("button") { (form.text(FieldCodec::Optional, &at("link"), "Link")) }
         @if has("image") { (form.text(FieldCodec::Optional, &at("link"), "Link (optional)")) }
         @if has("products") { (products(form, &at("products"))) }
+        @if has("cart") {
+            p.hint { "The items of the event that started the journey. To see some, preview as a customer who has had that event." }
+            div.row {
+                (form.name(FieldCodec::Optional, &at("cart.items"), "Property with the items, if not “products”", "properties"))
+                (form.text(FieldCodec::Optional, &at("cart.currency"), "Currency"))
+            }
+        }
         @if has("mjml") { (form.text_area(FieldCodec::Required, &at("mjml"), "MJML")) }
         details.more {
             summary { (if has("if") { "Shown to some customers" } else { "Shown to everyone" }) }
@@ -213,8 +221,9 @@ fn products(form: &DocumentForm<'_>, block_path: &str) -> Markup {
     let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| form.get(&at(field)).is_some();
     let sources = [("Products that I choose", "catalog"), ("Recommended", "recommender")];
+    let source = |field: &str| form.editor.draft.defaults.block(json!({"products": {field: ""}}))["products"].take();
     html! {
-        p { (form.switch(sources.map(|(label, field)| (label, has(field), EditorCommand::Set(block_path.to_owned(), json!({field: ""})))))) }
+        p { (form.switch(sources.map(|(label, field)| (label, has(field), EditorCommand::Set(block_path.to_owned(), source(field)))))) }
         div.row {
             @if has("recommender") {
                 (form.reference(FieldCodec::Required, &at("recommender"), "Recommender", "Recommender"))
@@ -224,6 +233,12 @@ fn products(form: &DocumentForm<'_>, block_path: &str) -> Markup {
                 (form.text(FieldCodec::List, &at("items"), "Ids, with commas"))
             }
             (form.text(FieldCodec::Optional, &at("currency"), "Currency"))
+        }
+        @if form.editor.draft.ids("Catalog").is_empty() {
+            p.hint {
+                "There is no catalog yet, which your developers upload with " code { "baton catalog upload" }
+                ". Until then, show a product with an “Image beside text” block."
+            }
         }
     }
 }

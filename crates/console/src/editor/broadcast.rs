@@ -1,29 +1,27 @@
 //! A broadcast on one page. It is a journey with a one-off schedule, and one message for each variant.
 
-use baton_journey::text::edit::{self, NotEditableError};
+use baton_journey::text::edit;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::Offset;
 use maud::{Markup, html};
-use serde_json::{Value, json};
+use serde_json::Value;
 use tonic::Status;
 
 use super::codec::{EVERYONE, FieldCodec};
-use super::commands::{EditorCommand, append};
-use super::draft::{EditorDraft, path};
+use super::commands::EditorCommand;
+use super::draft::path;
 use super::form::{DocumentForm, FieldInputs};
 use super::rules::{self, RuleSubject};
-use super::{graph, journey, preview, split_name, step};
+use super::{graph, journey, preview, split_name, step, variants};
 use crate::api::ConsoleApi;
+use crate::components::time_zones::{zone_link, zone_options};
 use crate::pages::journey::sending;
 
 pub(super) const SCHEDULE_PATH: &str = "entry.schedule.at";
 const AUDIENCE_PATH: &str = "entry.schedule.audience";
-
-/// The kinds of the steps of a broadcast with an A/B test.
-const AB_TEST_STEPS: [&str; 4] = ["split", "message", "exit", "message"];
 
 const SPREADS: [(&str, &str); 5] =
     [("", "All at once"), ("10m", "10 minutes"), ("30m", "30 minutes"), ("2h", "2 hours"), ("8h", "8 hours")];
@@ -35,21 +33,15 @@ const MODES: [(&str, &str, &str); 3] = [
 ];
 
 pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
-    let preview = preview(api, form).await;
+    let preview = preview::for_step(api, form, selected_step(form).unwrap_or(0)).await;
     html! { div.with-side {
         div.numbered { (fields(form, &preview)) (form.editor.panel("conflicts", &form.file)) }
         aside.follows aria-label="Recipients" { (form.editor.panel("recipients", &form.file)) }
     } }
 }
 
-pub(super) async fn preview(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
-    preview::for_step(api, form, selected_step(form).unwrap_or(0)).await
-}
-
 pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
-    let steps = graph::steps(&form.tree);
     let mut segments = form.options("Segment", "Choose…");
-    let kinds: Vec<_> = steps.iter().map(graph::kind).collect();
     segments.push((EVERYONE, "All customers"));
     html! {
         section.sheet.fields {
@@ -65,7 +57,7 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
                         &EditorCommand::Create(AUDIENCE_PATH.to_owned(), "Segment".to_owned(), blank),
                         "New segment",
                     ))
-                    (form.link("Segment", &chosen[0], "Edit segment"))
+                    (form.own_segment_link(&chosen[0]))
                 }
             } @else { (rules::builder(form, AUDIENCE_PATH, RuleSubject::Customer)) }
             (journey::permission(form))
@@ -74,27 +66,19 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
         section #message.sheet {
             div.apart {
                 h2 { "Message" }
-                div.acts {
-                    @if kinds == ["message"] { (form.button(&EditorCommand::SplitTest(true), "Add an A/B test")) } @else {
-                        span.switch { @for (index, letter) in messages(&form.tree).zip('A'..='Z') {
-                            a href={ (form.editor.page.clone().with("step", graph::id(&steps[index]))) "#message" }
-                                aria-current=[(selected_step(form) == Some(index)).then_some("true")] { "Message " (letter) }
-                        } }
-                    }
-                    @if kinds == AB_TEST_STEPS { (form.button(&EditorCommand::SplitTest(false), "Remove B")) }
-                }
+                (variants::controls(form, selected_step(form)))
             }
             @if let Some(index) = selected_step(form) {
                 div.pair { div.fields { (step::message(form, &format!("steps[{index}].message"))) } (preview) }
             }
         }
-        section.sheet.fields {
+        section #schedule.sheet.fields {
             h2 { "Schedule" }
-            (form.field(FieldCodec::Schedule, SCHEDULE_PATH, "Send", schedule))
+            (form.field(FieldCodec::Schedule, SCHEDULE_PATH, "Send", |inputs| schedule(inputs, &form.editor.draft.defaults.zone)))
             div.row { (form.select(FieldCodec::Optional, "entry.schedule.spread", "Spread over", &SPREADS)) p.hint { (schedule_sentence(form)) } }
             (form.unshown_fields("entry.schedule", "at audience spread"))
         }
-        section.sheet.fields { h2 { "Goal" } (journey::goal(form)) }
+        section #goal.sheet.fields { h2 { "Goal" } (journey::goal(form)) }
     }
 }
 
@@ -182,50 +166,14 @@ pub(super) fn template(journey: &Value, index: usize) -> String {
     format!("Template/{}", journey["steps"][index]["message"]["template"].as_str().unwrap_or_default())
 }
 
-/// Turns the A/B test on or off. Variant B begins as a copy of the message.
-pub(super) fn set_ab_test(draft: &mut EditorDraft, file: &str, is_on: bool) -> Result<(), NotEditableError> {
-    let journey = draft.tree(file).unwrap_or_default();
-    let template = |index| template(&journey, index);
-    if !is_on {
-        draft.files.retain(|other| other.name != template(3) || template(3) == template(1));
-        return [3, 2, 0]
-            .into_iter()
-            .try_for_each(|index| draft.edit(file, |text| edit::remove(text, &path("steps").item(index))));
-    }
-    let [test, sent, other] = ["test", "sent", "send-b"].map(|wanted| graph::unused_id(&journey, wanted));
-    let copy = draft.text(&template(0)).ok_or(NotEditableError { path: path("steps[0].message.template") })?.to_owned();
-    let copy = draft.add("Template", &format!("{}-b", split_name(file).1), &copy)?;
-    let variants = json!([
-        {"id": "a", "weight": 0.5, "then": journey["steps"][0]["id"]},
-        {"id": "b", "weight": 0.5, "then": other},
-    ]);
-    draft.edit(file, |text| {
-        let text = edit::insert(
-            text,
-            &path("steps[0]"),
-            &json!({"id": test, "split": {"experiment": split_name(file).1, "variants": variants}}),
-        )?;
-        let text = append(&text, "steps", &json!({"id": sent, "exit": "completed"}))?;
-        let text = append(&text, "steps", &json!({"id": other, "message": journey["steps"][0]["message"]}))?;
-        let text = edit::set(&text, &path("steps[3].message.template"), &copy.into())?;
-        edit::set(&text, &path("goal"), journey.get("goal").unwrap_or(&json!({"event": "", "within": "7d"})))
-    })
-}
-
 /// The message step that the page shows.
 fn selected_step(form: &DocumentForm<'_>) -> Option<usize> {
     messages(&form.tree).min_by_key(|index| form.tree["steps"][index]["id"] != form.editor.page.get("step"))
 }
 
-fn schedule(inputs: &FieldInputs) -> Markup {
-    let FieldInputs { name, parts, is_disabled, .. } = inputs;
-    let mut zones: Vec<_> = jiff::tz::TimeZoneDatabase::bundled()
-        .available()
-        .map(|zone| zone.to_string())
-        .filter(|zone| zone.contains('/'))
-        .collect();
-    zones.sort();
-    let zones: Vec<_> = ["UTC"].into_iter().chain(zones.iter().map(String::as_str)).map(|zone| (zone, zone)).collect();
+/// `company_zone` is suggested until the author has chosen a time zone.
+fn schedule(FieldInputs { name, parts, is_disabled, .. }: &FieldInputs, company_zone: &str) -> Markup {
+    let zone = if parts[0] == "zone" { &parts[3] } else { company_zone };
     html! { div.schedule.fields {
         div.cards { @for (mode, label, description) in MODES {
             label {
@@ -237,7 +185,8 @@ fn schedule(inputs: &FieldInputs) -> Markup {
         div.row {
             label { "Date" input type="date" max="9999-12-31" name=(name) value=(parts[1]) disabled[*is_disabled]; }
             label { "Time" input type="time" name=(name) value=(parts[2]) disabled[*is_disabled]; }
-            label.zone { "Time zone" (inputs.select(3, "Time zone", &zones)) }
+            label.zone { "Time zone" select name=(name) aria-label="Time zone" disabled[*is_disabled] { (zone_options(zone)) } }
         }
+        @if parts[0] == "local" { p.hint { "Recipients whose time zone is unknown get it in yours: " (zone_link(company_zone)) "." } }
     } }
 }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::comparison::{PROPERTIES, TRAITS};
 use super::names::NameSuggestions;
+use super::subjects;
 
 pub(super) const UNITS: [(&str, &str); 6] =
     [("s", "seconds"), ("m", "minutes"), ("h", "hours"), ("d", "days"), ("w", "weeks"), ("mo", "months")];
@@ -28,6 +29,10 @@ pub(super) enum FieldCodec {
     Flag,
     /// The name of the property that an expression reads.
     PropertyName,
+    /// The name of the trait that an expression reads.
+    TraitName,
+    /// The subjects of variants A and B.
+    Subjects,
     /// The trait, operator and value of a Liquid condition.
     Condition,
     /// A fraction, shown as a percentage.
@@ -68,7 +73,9 @@ impl FieldCodec {
                 Self::Binding => parts(&["text", ""]),
                 Self::Condition => parts(&["", "==", ""]),
                 Self::Audience => parts(&[EVERYONE, ""]),
-                Self::Trait | Self::Property | Self::Membership | Self::Schedule => None,
+                Self::Trait | Self::TraitName | Self::Property | Self::Membership | Self::Schedule | Self::Subjects => {
+                    None
+                }
                 _ => parts(&[""]),
             };
         };
@@ -89,6 +96,8 @@ impl FieldCodec {
             }
             Self::Flag => parts(&[if value.as_bool()? { "true" } else { "" }]),
             Self::PropertyName => parts(&[&PROPERTIES.name_in(value.as_str()?)?]),
+            Self::TraitName => parts(&[&TRAITS.name_in(value.as_str()?)?]),
+            Self::Subjects => parts(&subjects::split(value.as_str()?)?),
             Self::Condition => {
                 let (name, rest) = value.as_str()?.strip_prefix("customer.")?.split_once(' ')?;
                 let (operator, operand) = rest.split_once(' ')?;
@@ -123,6 +132,8 @@ impl FieldCodec {
             Self::Trait => TRAITS.write(first.trim(), second, third.trim(), names).into(),
             Self::Property => PROPERTIES.write(first.trim(), second, third.trim(), names).into(),
             Self::Audience => audience(first, second)?,
+            Self::TraitName => TRAITS.field(first.trim()).into(),
+            Self::Subjects => subjects::join([first, second]).into(),
             _ if first.trim().is_empty() => return None,
             Self::Optional => first.into(),
             Self::Number => number(first),

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::draft::{EditorDraft, path};
-use super::{blocks, broadcast, copies, graph, split_name, starters, step, translations};
+use super::{blocks, broadcast, copies, defaults, graph, split_name, starters, step, translations, variants};
 use crate::page_url::PageUrl;
 
 /// A structural edit that a button triggers. A leading string is usually a path in the document.
@@ -25,6 +25,8 @@ pub(super) enum EditorCommand {
     CopyTemplate(String),
     /// Inserts a step of a kind into an edge.
     AddStep(String, String),
+    /// Inserts a message step into an edge, with a copy of the named template.
+    AddCopiedMessage(String, String),
     DeleteStep(usize),
     /// Turns the plain text of a template into a block.
     AddDesign,
@@ -40,11 +42,27 @@ pub(super) enum EditorCommand {
     AddLanguage,
     /// Adds a second variant to a broadcast, or removes it.
     SplitTest(bool),
+    /// Gives variant B a copy of the content that it has shared with A.
+    SeparateVariants,
     /// Removes the document from the draft.
     Drop,
 }
 
 impl EditorCommand {
+    /// The template that must be open before the command is applied to `file`.
+    pub(super) fn needed_template(&self, draft: &EditorDraft, file: &str) -> Option<String> {
+        match self {
+            Self::CopyTemplate(at) => Some(copies::template_at(draft, file, at)),
+            Self::AddCopiedMessage(_, template) => Some(template.clone()),
+            Self::SplitTest(_) | Self::SeparateVariants => {
+                let journey = draft.tree(file)?;
+                let first = broadcast::messages(&journey).next()?;
+                Some(broadcast::template(&journey, first))
+            }
+            _ => None,
+        }
+    }
+
     /// Returns the page that shows the result. `form` has the inputs that belong to no document.
     pub(super) fn apply(
         self,
@@ -70,11 +88,11 @@ impl EditorCommand {
             })?,
             Self::Create(at, kind, mut value) => {
                 let usual = edit::get(starters::blank(&kind), &path("id")).unwrap_or_default();
-                let id = draft.add(
-                    &kind,
-                    usual.as_str().filter(|id| *id != "new").unwrap_or(split_name(file).1),
-                    starters::blank(&kind),
-                )?;
+                let wanted = usual.as_str().filter(|id| *id != "new").unwrap_or(split_name(file).1);
+                let id = match kind.as_str() {
+                    "Template" => defaults::add_template(draft, wanted, starters::LETTER)?,
+                    _ => draft.add(&kind, wanted, starters::blank(&kind))?,
+                };
                 fill(&mut value, &id);
                 draft.edit(file, |text| edit::set(text, &path(&at), &value))?;
                 return Ok(page.with("doc", &format!("{kind}/{id}")).with("tab", ""));
@@ -85,6 +103,10 @@ impl EditorCommand {
             }
             Self::AddStep(edge, kind) => {
                 return Ok(page.with("add", "").with("step", &step::add(draft, file, &edge, &kind)?));
+            }
+            Self::AddCopiedMessage(edge, template) => {
+                let text = draft.text(&template).ok_or(NotEditableError { path: path(&template) })?.to_owned();
+                return Ok(page.with("add", "").with("step", &step::add_message(draft, file, &edge, &text)?));
             }
             Self::DeleteStep(index) => draft.edit(file, |text| graph::delete(text, index))?,
             Self::AddDesign => draft.edit(file, blocks::from_text)?,
@@ -116,7 +138,9 @@ impl EditorCommand {
                 draft.edit(file, |text| translations::add(text, &language))?;
                 return Ok(page.with("language", &language));
             }
-            Self::SplitTest(is_on) => broadcast::set_ab_test(draft, file, is_on)?,
+            Self::SplitTest(true) => variants::add(draft, file)?,
+            Self::SplitTest(false) => variants::remove(draft, file)?,
+            Self::SeparateVariants => variants::separate(draft, file)?,
             Self::Drop => draft.files.retain(|other| other.name != file),
         }
         Ok(page)
@@ -129,7 +153,7 @@ pub(super) fn remove(text: &str, at: &str) -> Result<String, NotEditableError> {
     let parent = at.rsplit_once('.').map_or("", |(parent, _)| parent);
     let is_optional = matches!(
         parent.rsplit('.').next(),
-        Some("goal" | "holdout" | "reentry" | "valid" | "vars" | "languages" | "refund" | "for")
+        Some("goal" | "holdout" | "reentry" | "valid" | "vars" | "languages" | "refund" | "for" | "running")
     );
     if is_optional && edit::get(&text, &path(parent)) == Some(json!({})) {
         edit::remove(&text, &path(parent))

@@ -1,5 +1,5 @@
-//! Copies templates, so that each campaign owns its content. That happens when a user chooses a template, duplicates a
-//! journey or restores a version.
+//! Copies templates, so that each campaign owns its content. That happens when a user edits a copy of a shared
+//! template, duplicates a journey or restores a version.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,6 @@ use baton_journey::text::edit;
 use baton_journey::text::edit::NotEditableError;
 use baton_journey::text::path::DocumentPath;
 use baton_wire::pb::v1 as pb;
-use serde_json::Value;
 use tonic::Status;
 
 use super::draft::{EditorDraft, path};
@@ -22,28 +21,6 @@ pub(super) async fn other_users(api: &ConsoleApi, draft: &EditorDraft, template:
     }
     let users = api.dependents(template).await?.into_iter().map(|user| format!("{}/{}", user.kind, user.id));
     Ok(users.filter(|name| *name != draft.main).collect())
-}
-
-/// Copies each published template that a form has chosen for a step. `before` is the journey as the form showed it.
-pub(super) async fn copy_chosen(api: &ConsoleApi, draft: &mut EditorDraft, before: &Value) -> Result<(), ConsoleError> {
-    let file = draft.main.clone();
-    let journey = draft.tree(&file).unwrap_or_default();
-    let indexes: Vec<_> = broadcast::messages(&journey).collect();
-    for &index in &indexes {
-        let previous = broadcast::template(before, index);
-        let chosen = broadcast::template(&journey, index);
-        if chosen == previous || draft.published(&chosen).is_none() {
-            continue;
-        }
-        draft.open(api, &chosen).await?;
-        if draft.published(&previous).is_none()
-            && indexes.iter().all(|other| broadcast::template(&journey, *other) != previous)
-        {
-            draft.files.retain(|file| file.name != previous);
-        }
-        copy_template(draft, &file, &format!("steps[{index}].message.template"))?;
-    }
-    Ok(())
 }
 
 /// Replaces the template that is named at a path by a copy. The original must be open.

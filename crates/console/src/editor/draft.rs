@@ -6,10 +6,12 @@ use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tonic::{Code, Status};
 
+use super::defaults::CompanyDefaults;
 use super::{first_free_id, proposed, split_name};
 use crate::actions::FormAction;
 use crate::api::{ConsoleApi, display_name};
 use crate::page_url::PageUrl;
+use crate::pages::library;
 use crate::visitor::ConsoleVisitor;
 
 #[derive(Default)]
@@ -27,6 +29,7 @@ pub(super) struct EditorDraft {
     /// The original contents of the files that were opened from published documents. Such a file is stored only once it
     /// differs.
     pub(super) opened: Vec<pb::DocumentFile>,
+    pub(super) defaults: CompanyDefaults,
 }
 
 impl EditorDraft {
@@ -62,13 +65,17 @@ impl EditorDraft {
         let files = stored.files.clone();
         let catalogue = visitor.api.documents("").await?;
         let main = name.strip_prefix("Broadcast/").map_or_else(|| name.to_owned(), |id| format!("Journey/{id}"));
-        Ok(Self { stored, main, files, version, catalogue, opened: Vec::new() })
+        let defaults = CompanyDefaults::load(&visitor.api, &catalogue).await?;
+        Ok(Self { stored, main, files, version, catalogue, opened: Vec::new(), defaults })
     }
 
     /// The documents of the proposal that a page names, for previews. The page's `doc` is the main one.
     pub(super) async fn for_proposal(api: &ConsoleApi, page: &PageUrl) -> Result<Self, Status> {
         let details = api.proposal(page.number("proposal")).await?.details.unwrap_or_default();
-        Ok(Self::from_changes(&proposed::with_broadcasts(api, &details).await?, page.get("doc")))
+        let changes = proposed::with_broadcasts(api, &details).await?;
+        let catalogue = api.documents("").await?;
+        let defaults = CompanyDefaults::load(api, &catalogue).await?;
+        Ok(Self { catalogue, defaults, ..Self::from_changes(&changes, page.get("doc")) })
     }
 
     pub(super) fn from_changes(changes: &[pb::DocumentChange], main: &str) -> Self {
@@ -148,11 +155,11 @@ impl EditorDraft {
         self.opened.contains(file)
     }
 
-    /// Whether `name` is a template that was made for the draft's journey.
+    /// Whether `name` is a template or a segment that was made for the draft's journey.
     pub(super) fn is_named_for_journey(&self, name: &str) -> bool {
         matches!(
             (split_name(&self.main), split_name(name)),
-            (("Journey", journey), ("Template", id)) if id.starts_with(journey)
+            (("Journey", journey), ("Template" | "Segment", id)) if library::is_named_for(id, journey)
         )
     }
 

@@ -11,31 +11,35 @@ use tonic::Status;
 
 use super::codec::FieldCodec;
 use super::comparison::{FieldScope, PROPERTIES, TRAITS};
+use super::defaults::SMS;
 use super::draft::{EditorDraft, path};
 use super::form::anchor;
 use super::names::NameSuggestions;
-use super::{Editor, broadcast, graph, split_name, translations};
+use super::{Editor, broadcast, graph, split_name, starters, step, subjects, translations};
 use crate::api::ConsoleApi;
-use crate::components::text::{count_with_noun, prose};
+use crate::components::text::{count_with_noun, prose, spaced};
 
 #[derive(Default)]
 pub(super) struct DraftValidation {
-    findings: Vec<DraftFinding>,
+    /// The problems, followed by the warnings.
+    pub(super) findings: Vec<DraftFinding>,
     /// The changes that publishing would make. Empty while the documents are invalid.
     pub(super) changes: Vec<pb::DocumentChange>,
     /// The messages of the changed and the affected journeys.
     pub(super) messages: Vec<pb::MessageStep>,
-    /// The new templates of the draft's journey that nothing uses any more.
-    pub(super) unused_templates: Vec<String>,
+    /// The new documents that were made for the draft's journey, and that nothing uses any more.
+    pub(super) unused: Vec<String>,
 }
 
 #[derive(Default)]
 pub(super) struct DraftFinding {
-    file: String,
+    pub(super) file: String,
     pub(super) path: String,
     pub(super) line: u64,
     pub(super) message: String,
     pub(super) is_problem: bool,
+    /// The code of a warning from the API.
+    pub(super) code: String,
 }
 
 impl DraftValidation {
@@ -59,36 +63,31 @@ impl DraftValidation {
                     line,
                     message,
                     is_problem: true,
+                    code: String::new(),
                 });
             }
         }
-        let is_left_over = |change: &mut pb::DocumentChange| {
-            change.published.is_none() && change.users.is_empty() && draft.is_named_for_journey(&change.name)
-        };
-        let left_over: Vec<_> = changes.extract_if(.., is_left_over).map(|change| change.name).collect();
-        for pb::DocumentError { file, line, path, message, .. } in warning_details {
-            findings.push(DraftFinding { file, path, line, message, is_problem: false });
+        let left_over = take_unused(draft, &mut changes);
+        for pb::DocumentError { file, line, path, message, code, .. } in warning_details {
+            findings.push(DraftFinding { file, path, line, message, is_problem: false, code });
         }
         for pb::DocumentFile { name: file, text } in &draft.stored.files {
             findings.extend(mistakes(api, draft, file, names).await?);
             findings.extend(block_findings(file, &draft.tree(file).unwrap_or_default(), names));
-            let mut warn = |message: &str| {
-                findings.push(DraftFinding {
-                    file: file.clone(),
-                    message: message.to_owned(),
-                    line: 1,
-                    ..DraftFinding::default()
-                });
-            };
+            if split_name(file).0 == "Template" && !left_over.contains(file) {
+                findings.extend(wording_findings(file, text));
+            }
+            let mut warn =
+                |message: &str| findings.push(DraftFinding::warning(file, String::new(), message.to_owned()));
             if edit::get(text, &path("rule.all")) == Some(Value::Array(Vec::new())) {
                 warn("This segment has no conditions, so it contains every customer.");
             }
             if left_over.contains(file) {
-                warn("No step sends this template, so it will not be published.");
+                warn("Nothing uses this any more, so it will not be published.");
             }
         }
         findings.sort_by_key(|finding| !finding.is_problem);
-        Ok(Self { findings, changes, messages, unused_templates: left_over })
+        Ok(Self { findings, changes, messages, unused: left_over })
     }
 
     pub(super) fn has_problems(&self) -> bool {
@@ -124,7 +123,7 @@ impl DraftFinding {
     /// Converts a validation error. An input that is not filled in yet gets a simpler message than the compiler's.
     fn problem(
         draft: &EditorDraft,
-        pb::DocumentError { file, line, path: at, message, .. }: pb::DocumentError,
+        pb::DocumentError { file, line, path: at, message, code, .. }: pb::DocumentError,
     ) -> Self {
         let value = draft.text(&file).and_then(|text| edit::get(text, &path(&at)));
         let lacks = |codec: FieldCodec, part: usize| {
@@ -137,7 +136,11 @@ impl DraftFinding {
             _ if lacks(FieldCodec::Schedule, 1) || lacks(FieldCodec::Schedule, 2) => "Choose a date and a time.",
             _ => &message,
         };
-        Self { file, path: at, line, message: message.to_owned(), is_problem: true }
+        Self { file, path: at, line, message: message.to_owned(), is_problem: true, code }
+    }
+
+    fn warning(file: &str, path: String, message: String) -> Self {
+        Self { file: file.to_owned(), path, line: 1, message, ..Self::default() }
     }
 }
 
@@ -149,19 +152,31 @@ impl Editor {
     pub(super) fn list_of_findings(&self) -> Markup {
         html! { ul { @for finding in &self.check.findings { li.item {
             span class={ "pill " (finding.tone()) } { (finding.noun()) } " "
-            @let location = html! { bdi { (finding.file) } " " code { bdi { (finding.path) } } };
+            @let location = html! { bdi { (self.location(finding)) } };
             @if self.draft.text(&finding.file).is_some() { a href=(self.field_url(finding)) { (location) } } @else { (location) }
             p { (prose(&finding.message)) }
         } } } }
     }
 
+    /// Where a finding is, such as "Message B, block 2, link".
+    pub(super) fn location(&self, DraftFinding { file, path: at, .. }: &DraftFinding) -> String {
+        let tree = self.draft.tree(file).unwrap_or_default();
+        let step = index_in(at, "steps").and_then(|index| graph::steps(&tree).get(index));
+        let field = at.rsplit('.').next().filter(|field| !field.is_empty() && !field.ends_with(']') && *field != "at");
+        let parts = [
+            Some(self.describe(file)),
+            step.filter(|_| !self.draft.is_broadcast()).map(|step| format!("step {}", step::title(step))),
+            index_in(at, "blocks").map(|index| format!("block {}", index + 1)),
+            field.map(spaced),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    }
+
     /// The URL of the field that a finding is about.
-    fn field_url(&self, DraftFinding { file, path: at, .. }: &DraftFinding) -> String {
+    pub(super) fn field_url(&self, DraftFinding { file, path: at, .. }: &DraftFinding) -> String {
         let tree = self.draft.tree(file).unwrap_or_default();
         let page = self.address(file, "");
-        let step = at
-            .strip_prefix("steps[")
-            .and_then(|rest| graph::steps(&tree).get(rest.split(']').next()?.parse::<usize>().ok()?));
+        let step = index_in(at, "steps").and_then(|index| graph::steps(&tree).get(index));
         let page = match (split_name(file).0, step) {
             ("Journey", _) if self.draft.is_broadcast() => page,
             ("Journey", Some(step)) => page.with("step", graph::id(step)),
@@ -171,7 +186,7 @@ impl Editor {
                     "language",
                     at.split_once("languages.").and_then(|(_, rest)| rest.split('.').next()).unwrap_or_default(),
                 )
-                .with("block", at.strip_prefix("blocks[").and_then(|rest| rest.split(']').next()).unwrap_or_default()),
+                .with("block", &index_in(at, "blocks").map(|index| index.to_string()).unwrap_or_default()),
         };
         format!("{page}#{}", anchor(file, at))
     }
@@ -181,9 +196,46 @@ pub(super) fn parse(draft: &EditorDraft, file: &str) -> Option<YamlNode> {
     yaml::parse(&SourceText::new(file, draft.text(file)?)).ok()
 }
 
+/// The index in a path that begins with an item of `list`.
+fn index_in(at: &str, list: &str) -> Option<usize> {
+    at.strip_prefix(list)?.strip_prefix('[')?.split(']').next()?.parse().ok()
+}
+
+/// Takes the new documents out of `changes` that were made for the draft's journey and are unused. Returns their names.
+fn take_unused(draft: &EditorDraft, changes: &mut Vec<pb::DocumentChange>) -> Vec<String> {
+    let is_unused = |change: &mut pb::DocumentChange| {
+        let is_own = match split_name(&change.name) {
+            ("Template", _) => draft.is_named_for_journey(&change.name),
+            ("Topic" | "Purpose", id) => draft.is_broadcast() && id == SMS,
+            _ => false,
+        };
+        is_own && change.published.is_none() && change.users.is_empty()
+    };
+    changes.extract_if(.., is_unused).map(|change| change.name).collect()
+}
+
+/// Finds the placeholder words of a starter in a template, and tests of subjects that are unfinished.
+fn wording_findings(file: &str, template: &str) -> Vec<DraftFinding> {
+    let placeholders = starters::placeholders(&edit::get(template, &path("")).unwrap_or_default());
+    let placeholder = |at: &str| {
+        let part = if at == "subject" { at } else { "text" };
+        DraftFinding::warning(file, at.to_owned(), format!("This is still the starter’s {part}."))
+    };
+    let mut findings: Vec<_> = placeholders.into_iter().map(placeholder).collect();
+    for (at, subject) in subjects::all(template) {
+        let (message, is_problem) = match subjects::split(&subject).map(|both| both.map(str::trim)) {
+            Some(["", _] | [_, ""]) => ("Enter a subject for each variant.", true),
+            Some([a, b]) if a == b => ("Both variants have the same subject, so the test compares nothing.", false),
+            _ => continue,
+        };
+        findings.push(DraftFinding { is_problem, ..DraftFinding::warning(file, at.to_string(), message.to_owned()) });
+    }
+    findings
+}
+
 /// Finds, in a template's blocks, the translations that need review and the conditions that can never be true.
 fn block_findings(file: &str, template: &Value, names: &NameSuggestions) -> Vec<DraftFinding> {
-    let finding = |path, message| DraftFinding { file: file.to_owned(), path, line: 1, message, is_problem: false };
+    let finding = |path, message| DraftFinding::warning(file, path, message);
     let mut findings = Vec::new();
     for (language, paths) in translations::to_check(template) {
         findings.extend(paths.into_iter().map(|path| {
@@ -229,7 +281,7 @@ async fn mistakes(
         let is_problem = is_certain
             && path.rsplit('.').next() != Some("expr")
             && !published.contains(&Value::from(text).to_string());
-        DraftFinding { file: file.to_owned(), path, line, message, is_problem }
+        DraftFinding { line, is_problem, ..DraftFinding::warning(file, path, message) }
     };
     Ok(found.into_iter().map(finding).collect())
 }

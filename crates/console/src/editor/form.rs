@@ -122,6 +122,14 @@ impl DocumentForm<'_> {
         html! { @if self.editor.draft.ids(kind).contains(&id) { a.button href=(self.editor.address(&format!("{kind}/{id}"), "")) { (label) } } }
     }
 
+    /// A link to the editor of a segment that belongs to this journey. Editing a shared one would change other
+    /// campaigns.
+    pub(super) fn own_segment_link(&self, id: &str) -> Markup {
+        let draft = &self.editor.draft;
+        let name = format!("Segment/{id}");
+        html! { @if draft.published(&name).is_none() || draft.is_named_for_journey(&name) { (self.link("Segment", id, "Edit segment")) } }
+    }
+
     pub(super) fn button(&self, command: &EditorCommand, label: &str) -> Markup {
         html! { @if self.editor.may_edit { button name="do" value=(self.encode(command)) { (label) } } }
     }

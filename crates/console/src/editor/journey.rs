@@ -15,6 +15,7 @@ use crate::api::ConsoleApi;
 use crate::components::clock::TimeFormatter;
 use crate::error::ConsoleError;
 use crate::pages::explain::decisions;
+use crate::pages::library;
 
 /// How far into the future a simulation runs.
 const SIMULATED_DAYS: i64 = 90;
@@ -25,7 +26,10 @@ const PAGES_MAX: usize = 10;
 pub(super) async fn steps(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
     let page = &form.editor.page;
     let panel = match graph::steps(&form.tree).iter().position(|step| step["id"] == page.get("step")) {
-        _ if !page.get("add").is_empty() => step::chooser(form, page.get("add")),
+        _ if !page.get("add").is_empty() => {
+            let templates = library::templates(api, &form.editor.draft.catalogue).await.unwrap_or_default();
+            step::chooser(form, page.get("add"), &templates)
+        }
         Some(index) => {
             let preview = preview::for_step(api, form, index).await;
             html! { (step::fields(form, index)) (preview) }
@@ -46,6 +50,7 @@ pub(super) fn describe_entry(form: &DocumentForm<'_>) -> String {
     match (events, FieldCodec::Membership.to_inputs(form.get("entry.segment"))) {
         (Some(event), _) => format!("Event · {event}"),
         (_, Some(change)) => format!("Segment · {}", change.join(" ")),
+        _ if form.tree["entry"]["schedule"]["every"] == "year" => "Every year".to_owned(),
         _ if form.get("entry.schedule").is_some() => "On a schedule".to_owned(),
         _ => "Through the API".to_owned(),
     }
@@ -86,7 +91,7 @@ pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
             }))
             div.acts {
                 (form.button(&EditorCommand::Create("entry.segment".to_owned(), "Segment".to_owned(), json!({&change[0]: ""})), "New segment"))
-                (form.link("Segment", &change[1], "Edit segment"))
+                (form.own_segment_link(&change[1]))
             }
             (form.select(
                 FieldCodec::Optional,
@@ -97,10 +102,18 @@ pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
         }
         @if has("schedule") {
             @if has("schedule.cron") { (form.text(FieldCodec::Required, "entry.schedule.cron", "Minute, hour, day, month and weekday (cron)")) }
-            @if has("schedule.at") { (form.text(FieldCodec::Required, "entry.schedule.at", "Date")) }
+            @if FieldCodec::TraitName.to_inputs(form.get("entry.schedule.at")).is_some() {
+                (form.name(FieldCodec::TraitName, "entry.schedule.at", "Trait with the date", "traits"))
+            } @else if has("schedule.at") {
+                (form.text(FieldCodec::Required, "entry.schedule.at", "Date"))
+            }
+            @if has("schedule.at") { div.row {
+                (form.select(FieldCodec::Optional, "entry.schedule.every", "Repeat", &[("year", "Every year"), ("", "Only once")]))
+                (form.text(FieldCodec::Optional, "entry.schedule.local_time", "Local time"))
+            } }
             h3 { "Customers" }
             (rules::builder(form, "entry.schedule.audience", RuleSubject::Customer))
-            (form.unshown_fields("entry.schedule", "cron at audience"))
+            (form.unshown_fields("entry.schedule", "cron at every local_time audience"))
         }
         (form.unshown_fields("entry", if has("event") { "event where key" } else { "segment existing schedule api key" }))
     } }
@@ -130,23 +143,30 @@ pub(super) fn permission(form: &DocumentForm<'_>) -> Markup {
 }
 
 pub(super) fn goal(form: &DocumentForm<'_>) -> Markup {
+    let goal = &form.tree["goal"];
+    let within = goal["within"].as_str().unwrap_or("7d");
+    let status = |label, status| {
+        let command = EditorCommand::Set("goal".to_owned(), json!({"status": status, "within": within}));
+        (label, goal["status"] == status, command)
+    };
+    let is_event = goal["revenue"] != true && goal.get("status").is_none();
+    let choices = [
+        ("Measure revenue", goal["revenue"] == true, EditorCommand::MeasureRevenue),
+        status("Count clicks", "clicked"),
+        status("Count opens", "opened"),
+        ("Count an event, or nothing", is_event, EditorCommand::Remove("goal".to_owned())),
+    ];
     html! {
-        @if form.get("goal.revenue") == Some(&json!(true)) { div.acts {
-                span { "The goal is revenue." }
-                (form.link("Revenue", "default", "Edit its definition"))
-                (form.button(&EditorCommand::Remove("goal".to_owned()), "Choose another goal"))
-            } }
-        @else { p { (form.button(&EditorCommand::MeasureRevenue, "Measure revenue")) }
-            (event(form, "goal", FieldCodec::Optional, "Goal event"))
-            div {
-                @if form.get("goal.event").is_some() {
-                    (form.name(FieldCodec::PropertyName, "goal.value", "Property with its value", "properties"))
-                }
+        div.acts { (form.switch(choices)) @if goal["revenue"] == true { (form.link("Revenue", "default", "Edit its definition")) } }
+        div.fields {
+            @if is_event { (event(form, "goal", FieldCodec::Optional, "Goal event")) }
+            @if goal.get("event").is_some() {
+                (form.name(FieldCodec::PropertyName, "goal.value", "Property with its value", "properties"))
             }
         }
         div.row { (form.duration("goal.within", "Counts within")) (form.text(FieldCodec::Percent, "holdout.share", "Hold out, in %")) }
         p.hint { "Customers who are held out get nothing, which shows what the messages cause." }
-        (form.unshown_fields("goal", "event where match within revenue value"))
+        (form.unshown_fields("goal", "event where match within revenue value status"))
     }
 }
 
@@ -170,7 +190,7 @@ pub(super) fn settings(form: &DocumentForm<'_>) -> Markup {
                 }
                 (form.unshown_fields(
                     "",
-                    "kind id name category owner topic purpose why priority policies goal holdout audience reentry valid exit entry steps",
+                    "kind id name category owner topic purpose why priority policies goal holdout audience reentry running valid exit entry steps",
                 ))
             }
             section.sheet.fields { h2 { "Goal" } (goal(form)) }
@@ -188,6 +208,12 @@ pub(super) fn settings(form: &DocumentForm<'_>) -> Markup {
                     ))
                     (form.duration("reentry.min_interval", "At most once in"))
                 }
+                (form.select(
+                    FieldCodec::Optional,
+                    "running.policy",
+                    "When you publish changes, customers who are in the journey",
+                    &[("follow", "get the changes"), ("", "keep the version that they entered")],
+                ))
                 div.row {
                     (form.text(FieldCodec::Optional, "valid.from", "From (YYYY-MM-DD)"))
                     (form.text(FieldCodec::Optional, "valid.until", "Before (YYYY-MM-DD)"))

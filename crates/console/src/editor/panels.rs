@@ -10,11 +10,11 @@ use tonic::{Code, Status};
 use super::draft::EditorDraft;
 use super::findings::DraftValidation;
 use super::names::NameSuggestions;
-use super::{Editor, broadcast, split_name};
-use crate::api::{ConsoleApi, with_timeout};
+use super::{Editor, broadcast, recipients, split_name};
+use crate::api::{ConsoleApi, display_name, with_timeout};
 use crate::components::forms::PageContext;
 use crate::components::scan::{customer_link, table_with_numbers};
-use crate::components::stats::{reason, total};
+use crate::components::stats::total;
 use crate::components::text::{count_with_noun, decimal, number, percent, to_f64};
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
@@ -47,14 +47,20 @@ impl Editor {
     }
 }
 
-/// The recipients of each message that a change concerns. `panel` names the draft or the proposal.
-pub(crate) fn recipient_panels(panel: &PageUrl, messages: &[pb::MessageStep]) -> Markup {
-    html! { @if !messages.is_empty() { section #recipients.sheet {
+/// The recipients of each message that a change concerns. `panel` names the draft or the proposal, and `documents`
+/// have the names of the journeys.
+pub(crate) fn recipient_panels(
+    id: &str,
+    panel: &PageUrl,
+    messages: &[pb::MessageStep],
+    documents: &[pb::Definition],
+) -> Markup {
+    html! { @if !messages.is_empty() { section.sheet id=(id) {
         h2 { "Recipients" }
         @for (index, pb::MessageStep { journey, step }) in messages.iter().enumerate() {
             @let address = panel.clone().with("show", "recipients").with("journey", journey).with("step", step);
             div.item {
-                h3 { bdi { (journey) } " " bdi.soft { (step) } }
+                h3 { bdi { (display_name(documents, "Journey", journey)) } " " bdi.soft { (step) } }
                 div data-load=[(index < COUNTED_MAX).then_some(&address)] { a href=(address) { "Calculate" } }
             }
         }
@@ -83,7 +89,7 @@ pub(crate) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
     };
     let content = match page.get("show") {
         "size" => size(api, &draft, page).await,
-        "recipients" => recipients(api, &draft, page).await,
+        "recipients" => recipients::show(api, &draft, page).await,
         "conflicts" => conflicts(api, &draft, page).await,
         _ => effect(api, &draft, page).await,
     };
@@ -105,14 +111,18 @@ fn title(panel: &str) -> &'static str {
 }
 
 /// Counts over the customers evaluated so far, which are scaled up to all customers until the count is complete.
-struct AudienceEstimate {
-    audience: pb::Audience,
+pub(super) struct AudienceEstimate {
+    pub(super) audience: pb::Audience,
     evaluated: u64,
     customers: u64,
 }
 
 impl AudienceEstimate {
-    async fn load(api: &ConsoleApi, page: &PageUrl, request: pb::GetAudienceRequest) -> Result<Self, Status> {
+    pub(super) async fn load(
+        api: &ConsoleApi,
+        page: &PageUrl,
+        request: pb::GetAudienceRequest,
+    ) -> Result<Self, Status> {
         let (audience, stats) =
             futures::try_join!(audience::count(api, page, request), api.stats(pb::StatsRequest::default()))?;
         let evaluated =
@@ -120,7 +130,7 @@ impl AudienceEstimate {
         Ok(Self { audience, evaluated, customers: stats.customers.max(evaluated) })
     }
 
-    fn number(&self, count: u64) -> String {
+    pub(super) fn number(&self, count: u64) -> String {
         if self.audience.next_page_token.is_empty() {
             return number(count);
         }
@@ -129,7 +139,7 @@ impl AudienceEstimate {
         format!("≈\u{a0}{}", decimal((scaled / unit).round() * unit, 0))
     }
 
-    fn progress(&self, page: &PageUrl) -> Markup {
+    pub(super) fn progress(&self, page: &PageUrl) -> Markup {
         html! { @if !self.audience.next_page_token.is_empty() {
             p.hint {
                 (if self.audience.searched_shards == 0 { "A rough guess from the first " } else { "Estimated from " })
@@ -170,44 +180,6 @@ async fn size(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<M
         }
         @if !sample.is_empty() { h3.onward { "Sample members" } }
         ul.plain { @for customer in sample.iter().flatten() { li { (customer_link(&customer.customer_id, &customer.name)) } } }
-    })
-}
-
-async fn recipients(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
-    let journey = Some(page.get("journey")).filter(|id| !id.is_empty()).unwrap_or(split_name(&draft.main).1).to_owned();
-    let request = pb::GetAudienceRequest {
-        journey,
-        step: page.get_owned("step"),
-        files: draft.stored.files.clone(),
-        ..Default::default()
-    };
-    let estimate = AudienceEstimate::load(api, page, request).await?;
-    let pb::Audience { sent, held, not_sent, kept_out, .. } = &estimate.audience;
-    let left_out: Vec<_> =
-        kept_out.iter().filter(|count| count.name != "entry_where").chain(not_sent).cloned().collect();
-    let reached = total(sent) + total(held);
-    let all = total(sent) + total(held) + total(&left_out);
-    Ok(html! {
-        p { b.large { (estimate.number(reached)) } " " span.soft { "of " (estimate.number(all)) " will get it" } }
-        (estimate.progress(page))
-        (audience::warnings(&estimate.audience, |count| estimate.number(count)))
-        p.count { span { "In the audience" } b.num { (estimate.number(all)) } }
-        @for (index, count) in left_out.iter().enumerate() {
-            details {
-                summary.count {
-                    span { (reason(&count.name)) }
-                    span.num { (format!("−{}", estimate.number(count.count)).replace("−≈\u{a0}", "≈\u{a0}−")) }
-                }
-                ul.some { @for id in &count.customer_ids { li { (customer_link(id, "")) } } }
-            }
-            progress value=(all - total(&left_out[..=index])) max=(all) aria-label="Remaining recipients" {}
-        }
-        p.count { b { "Will get it" } b.num { (estimate.number(reached)) } }
-        @for count in held { p.count.soft { span { "would wait: " (reason(&count.name)) } span.num { (estimate.number(count.count)) } } }
-        p.hint.onward {
-            "Scheduled messages are checked at their send time, and others as if every customer reached them now. "
-            "Later events can change the result."
-        }
     })
 }
 
@@ -270,7 +242,7 @@ async fn conflicts(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Res
     let rows = html! { @for overlap in &overlaps {
         @let (other, owner) = if overlap.journey == id { (&overlap.other_journey, &overlap.other_owner) } else { (&overlap.journey, &overlap.owner) };
         tr {
-            td { a href=(PageUrl::journey(other)) { bdi { (other) } } " " bdi.soft { (owner) } }
+            td { a href=(PageUrl::journey(other)) { bdi { (draft.display_name("Journey", other)) } } " " bdi.soft { (owner) } }
             td { (overlap.days.join(", ")) }
             td { bdi { (overlap.channels.join(", ")) } }
             td.num { (number(overlap.shared_customers)) }

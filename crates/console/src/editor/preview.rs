@@ -5,11 +5,12 @@ use axum::response::{Html, IntoResponse, Response};
 use baton_wire::message::extra_lines;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
+use serde_json::Value;
 use tonic::Status;
 
 use super::draft::EditorDraft;
 use super::form::DocumentForm;
-use super::{Editor, blocks, graph};
+use super::{Editor, blocks, graph, subjects};
 use crate::api::ConsoleApi;
 use crate::components::scan::{CustomerSearchPage, customer_link};
 use crate::components::text::{count_with_noun, prose, spaced};
@@ -18,13 +19,16 @@ use crate::page_url::PageUrl;
 use crate::pages::customers::find_exact;
 use crate::visitor::ConsoleVisitor;
 
-/// The content security policy of a preview: no scripts. Unlike a sent email it loads images, because its author must
-/// see them.
-const PREVIEW_CSP: &str =
-    "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data: https: http:; frame-ancestors 'self'";
+/// The content security policy of a preview: no scripts and no forms. Unlike a sent email it loads images, because its
+/// author must see them. It keeps its origin, so that the console's script can read its height and scroll position.
+const PREVIEW_CSP: &str = "sandbox allow-same-origin; default-src 'none'; style-src 'unsafe-inline'; \
+                           img-src data: https: http:; frame-ancestors 'self'";
 
 /// The id of the sample customer, and of the template that shows the brand.
 const SAMPLE_ID: &str = "baton-sample";
+
+/// The most test messages that one button sends.
+pub(super) const TESTS_MAX: usize = 10;
 
 /// How many customers the input suggests.
 const SUGGESTIONS_MAX: usize = 8;
@@ -73,16 +77,26 @@ impl PreviewCustomer {
 /// Renders the preview of a message step, and nothing for other steps.
 pub(super) async fn for_step(api: &ConsoleApi, form: &DocumentForm<'_>, index: usize) -> Markup {
     let step = &form.tree["steps"][index];
-    let Some(template) = step["message"]["template"].as_str() else { return html! {} };
-    let params = PageUrl::new("preview")
-        .with("template", template)
-        .with("channel", step["message"]["channel"].as_str().unwrap_or_default());
-    let params = if form.editor.check.has_problems() {
-        params
-    } else {
-        params.with("journey", form.id()).with("step", graph::id(step))
-    };
-    sheet(api, form.editor, params).await
+    if !step["message"]["template"].is_string() {
+        return html! {};
+    }
+    sheet(api, form.editor, of_step(PageUrl::new("preview"), &form.tree, step)).await
+}
+
+/// Adds a message step of a journey to the parameters of a preview.
+pub(super) fn of_step(params: PageUrl, journey: &Value, step: &Value) -> PageUrl {
+    let field = |name: &str| step["message"][name].as_str().unwrap_or_default();
+    let params = params.with("template", field("template")).with("channel", field("channel"));
+    params.with("journey", graph::id(journey)).with("step", graph::id(step))
+}
+
+/// Adds the editor's draft and the chosen customer to the parameters of a preview.
+pub(super) fn of_draft(params: PageUrl, editor: &Editor, sample: &PreviewCustomer) -> PageUrl {
+    params
+        .with("draft", &editor.draft.stored.name)
+        .with("revision", &editor.draft.stored.revision.to_string())
+        .with("alone", if editor.check.has_problems() { "1" } else { "" })
+        .with("customer", sample.customer.as_ref().map_or("", |customer| &customer.customer_id))
 }
 
 /// Renders the preview panel. `params` names the template, and optionally the step, channel and language.
@@ -91,11 +105,8 @@ pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) ->
     let draft = &editor.draft;
     let sample = PreviewCustomer::choose(api, &editor.page).await;
     let has_channel = !params.get("channel").is_empty();
-    let params = if has_channel { params } else { params.with("channel", page.get("channel")) }
-        .with("draft", &draft.stored.name)
-        .with("revision", &draft.stored.revision.to_string())
-        .with("alone", if editor.check.has_problems() { "1" } else { "" })
-        .with("customer", sample.customer.as_ref().map_or("", |customer| &customer.customer_id));
+    let params =
+        of_draft(if has_channel { params } else { params.with("channel", page.get("channel")) }, editor, &sample);
     let shown = match api.definitions().preview_template(request(draft, &params)).await {
         Ok(preview) => html! {
             (message(preview.get_ref(), &params, page.get("screen")))
@@ -109,13 +120,7 @@ pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) ->
     html! { section #preview.sheet.fields {
         div.apart {
             h2 { "Preview" }
-            span.switch { @for (screen, label) in [("", "Desktop"), ("phone", "Phone"), ("text", "Plain text")] {
-                a href={ (page.clone().with("screen", screen)) "#preview" }
-                    aria-current=[(page.get("screen") == screen).then_some("true")]
-                {
-                    (label)
-                }
-            } }
+            (screens(page, page.get("screen")))
         }
         div.row {
             (sample.input("view.as", "Preview as"))
@@ -125,12 +130,30 @@ pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) ->
             } } }
         }
         div { (shown) }
-        @if editor.may_publish { div.question {
-            input type="hidden" name="preview" value=(params);
-            label { "Test address" input name="to" maxlength="320"; }
-            button name="do" value="test" { "Send a test" }
-        } }
+        @if editor.may_publish { (test_inputs([&params])) }
     } }
+}
+
+/// Renders the choice of a screen size.
+pub(super) fn screens(page: &PageUrl, current: &str) -> Markup {
+    html! { span.switch { @for (screen, label) in [("", "Desktop"), ("phone", "Phone"), ("text", "Plain text")] {
+        a href={ (page.clone().with("screen", screen)) "#preview" } aria-current=[(current == screen).then_some("true")] { (label) }
+    } } }
+}
+
+/// Renders the inputs that send each of these previews to one address.
+pub(super) fn test_inputs<'p>(previews: impl IntoIterator<Item = &'p PageUrl>) -> Markup {
+    let previews: Vec<_> = previews.into_iter().map(PageUrl::to_string).collect();
+    html! { div.question {
+        input type="hidden" name="preview" value=(previews.join(" "));
+        label { "Test address" input name="to" maxlength="320"; }
+        button name="do" value="test" { @if previews.len() == 1 { "Send a test" } @else { "Send " (previews.len()) " tests" } }
+    } }
+}
+
+/// The frame of an email. The browser script replaces its content without losing the scroll position.
+fn frame(params: &PageUrl) -> Markup {
+    html! { div.frame data-frame=(params) { iframe sandbox="allow-same-origin" src=(params) title="Preview of the email" {} } }
 }
 
 /// A sample email with the published brand, or with a revision of its draft.
@@ -140,7 +163,7 @@ pub(crate) fn for_brand(draft: Option<&pb::Draft>) -> Markup {
         Some(draft) => params.with("draft", &draft.name).with("revision", &draft.revision.to_string()),
         None => params.with("draft", SAMPLE_ID),
     };
-    html! { section.sheet { h2 { "Your emails" } div.envelope { iframe sandbox src=(params) title="Preview of an email" {} } } }
+    html! { section.sheet { h2 { "Your emails" } div.envelope { (frame(&params)) } } }
 }
 
 /// The HTML of a preview, for its frame.
@@ -159,24 +182,32 @@ pub(crate) async fn html(visitor: &ConsoleVisitor, params: &PageUrl) -> Result<R
 }
 
 pub(super) async fn send_test(visitor: &ConsoleVisitor, draft: &EditorDraft, form: &PageUrl) -> Result<Markup, Status> {
-    let template = Some(request(draft, &PageUrl::parse_local(form.get("preview"))));
-    let request =
-        pb::SendTestRequest { template, to: form.get_owned("to"), with_holes: true, by: visitor.name.clone() };
-    let pb::SendTestResponse { outcome, answer } = visitor.api.definitions().send_test(request).await?.into_inner();
-    Ok(html! {
-        @if outcome == "accepted" { p.note.good { "The test was sent to " bdi { (form.get("to")) } "." } }
-        @else { p.note.bad { "The provider did not accept the test (" (spaced(&outcome)) "): " bdi { (answer) } } }
-    })
+    let previews: Vec<_> = form.get("preview").split(' ').take(TESTS_MAX).map(PageUrl::parse_local).collect();
+    for params in &previews {
+        let template = Some(request(draft, params));
+        let request =
+            pb::SendTestRequest { template, to: form.get_owned("to"), with_holes: true, by: visitor.name.clone() };
+        let pb::SendTestResponse { outcome, answer } = visitor.api.definitions().send_test(request).await?.into_inner();
+        if outcome != "accepted" {
+            return Ok(html! {
+                p.note.bad { "The provider did not accept the test (" (spaced(&outcome)) "): " bdi { (answer) } }
+            });
+        }
+    }
+    let sent = if previews.len() == 1 { "The test was" } else { "The tests were" };
+    Ok(html! { p.note.good { (sent) " sent to " bdi { (form.get("to")) } "." } })
 }
 
 /// Builds the preview request. With the parameter `alone`, problems in the draft's other documents do not prevent the
 /// preview.
 pub(super) fn request(draft: &EditorDraft, params: &PageUrl) -> pb::PreviewTemplateRequest {
     let mut files = draft.stored.files.clone();
-    if !params.get("alone").is_empty() {
+    let is_alone = !params.get("alone").is_empty();
+    if is_alone {
         files = draft.stored_of("Template");
         for file in &mut files {
-            file.text = blocks::with_placeholders(&file.text);
+            let text = subjects::keep_those_of(&file.text, params.get("step")).unwrap_or_else(|_| file.text.clone());
+            file.text = blocks::with_placeholders(&text);
         }
         files.extend(["Channel", "Purpose"].into_iter().flat_map(|kind| draft.stored_of(kind)));
     }
@@ -193,8 +224,8 @@ pub(super) fn request(draft: &EditorDraft, params: &PageUrl) -> pb::PreviewTempl
         template: params.get_owned("template"),
         files,
         channel: params.get_owned("channel"),
-        journey: params.get_owned("journey"),
-        step: params.get_owned("step"),
+        journey: if is_alone { String::new() } else { params.get_owned("journey") },
+        step: if is_alone { String::new() } else { params.get_owned("step") },
         language: params.get_owned("language"),
         ..Default::default()
     }
@@ -214,7 +245,7 @@ pub(super) fn message(preview: &pb::TemplatePreview, params: &PageUrl, screen: &
             @if preview.html.is_empty() || screen == "text" {
                 p.typed dir="auto" { (preview.text) }
             } @else {
-                iframe sandbox src=(params) title="Preview of the email" {}
+                (frame(params))
             }
         }
         @if let Some(sms) = &preview.sms { p.hint {

@@ -1,4 +1,4 @@
-//! Shows the changes of a draft, and publishes, proposes or discards it.
+//! Shows what a draft would send and change, and publishes, proposes or discards it.
 
 use baton_wire::cause;
 use baton_wire::pb::v1 as pb;
@@ -8,12 +8,12 @@ use tonic::{Code, Status};
 
 use super::draft::EditorDraft;
 use super::findings::DraftValidation;
+use super::message_previews::DraftPreviews;
 use super::names::NameSuggestions;
-use super::{Editor, broadcast, panels, split_name};
+use super::{Editor, broadcast, checklist, panels, split_name};
 use crate::actions::FormAction;
 use crate::api::{ConsoleApi, with_timeout};
 use crate::components::clock::TimeFormatter;
-use crate::components::diff::side_by_side;
 use crate::page_url::PageUrl;
 use crate::pages::NavSection;
 use crate::pages::publish::PUBLISH_TIMEOUT;
@@ -34,40 +34,34 @@ pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
     .await;
     let is_ready = !changes.is_empty() && !editor.check.has_problems();
     let deleted = deleted(api, draft).await.unwrap_or_default();
-    let broadcast = editor.form(&draft.main).filter(|_| draft.is_broadcast());
-    html! { div.with-side {
+    let previews = DraftPreviews::load(api, editor).await;
+    let timing = match draft.text(&draft.main).and_then(broadcast::time) {
+        Some(time) => broadcast::describe_publish_effect(api, &draft.main, &time, changes).await,
+        None => String::new(),
+    };
+    // A broadcast has its own recipients beside the button.
+    let is_other = |message: &&pb::MessageStep| !draft.is_broadcast() || message.journey != split_name(&draft.main).1;
+    let messages: Vec<_> = editor.check.messages.iter().filter(is_other).cloned().collect();
+    let panel_id = if draft.is_broadcast() { "other-recipients" } else { "recipients" };
+    html! { div.with-side.review {
         div {
-            section.sheet {
-                h2 {
-                    @if is_ready {
-                        "Before it goes out"
-                    } @else if editor.check.has_problems() {
-                        "Fix these problems before you publish"
-                    } @else {
-                        "Nothing has changed"
-                    }
-                }
-                @if let Some(time) = draft.text(&draft.main).and_then(broadcast::time) {
-                    p.lead { (broadcast::describe_publish_effect(api, &draft.main, &time, changes).await) }
-                }
-                (editor.list_of_findings())
-            }
+            @if draft.is_broadcast() { (checklist::render(editor, &previews, &timing)) } @else { (summary(editor, &timing)) }
             @for one in overtaken { (one) }
-            @if is_ready { (panels::recipient_panels(&editor.panel_address(&draft.main), &editor.check.messages)) }
-                @if is_ready && broadcast.is_none() && changes.iter().any(|change| split_name(&change.name).0 != "Template") {
+            (previews.sheet(editor))
+            @if is_ready {
+                (panels::recipient_panels(panel_id, &editor.panel_address(&draft.main), &messages, &draft.catalogue))
+                @if draft.is_broadcast() {
+                    (editor.panel("conflicts", &draft.main))
+                } @else if changes.iter().any(|change| split_name(&change.name).0 != "Template") {
                     (editor.panel("effect", &draft.main))
                 }
-                @if let Some(form) = broadcast.as_ref().filter(|_| is_ready) {
-                    section.sheet { h2 { "Preview" } (broadcast::preview(api, form).await) }
-                }
-            @for pb::DocumentChange { name, text, published, .. } in changes { section.sheet {
-                h2 { a href=(editor.address(name, "")) { bdi { (name) } } @if published.is_none() { " " span.pill.good { "new" } } }
-                @if let Some(published) = published { (side_by_side(&format!("Version {}", published.version), &published.text, "This draft", text)) }
-                @else { p.typed { code { (text) } } }
-            } }
+            }
         }
         aside aria-label="Publishing" {
-            @if is_ready { (decision(editor, newer.iter().map(|published| published.version.max(draft.version)).max(), &deleted)) }
+            @if draft.is_broadcast() && !editor.check.has_problems() { (editor.panel("recipients", &draft.main)) }
+            @if is_ready || editor.check.has_problems() {
+                (decision(editor, newer.iter().map(|published| published.version.max(draft.version)).max(), &deleted))
+            }
             @if draft.is_stored() { section.sheet.fields {
                 p.soft { "Last saved by " bdi { (draft.stored.editor) } " on " (TimeFormatter::UTC.full(draft.stored.update_time)) "." }
                 details {
@@ -76,6 +70,29 @@ pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
                     button.danger name="do" value="discard" { "Discard" }
                 }
             } }
+        }
+    } }
+}
+
+/// The findings and the changed documents of a draft that is not a broadcast.
+fn summary(editor: &Editor, timing: &str) -> Markup {
+    let changes = &editor.check.changes;
+    html! { section.sheet.fields {
+        h2 {
+            @if editor.check.has_problems() { "Fix these problems before you publish" }
+            @else if changes.is_empty() { "Nothing has changed" }
+            @else { "Ready to publish" }
+        }
+        @if !timing.is_empty() { p.lead { (timing) } }
+        (editor.list_of_findings())
+        @if !changes.is_empty() {
+            ul.plain { @for pb::DocumentChange { name, published, .. } in changes { li {
+                a href=(editor.address(name, "")) { bdi { (editor.describe(name)) } } " "
+                @if published.is_some() { span.pill { "changed" } } @else { span.pill.good { "new" } }
+            } } }
+        }
+        @if changes.iter().any(|change| change.published.is_some()) {
+            p.hint { a href=(editor.address(&editor.draft.main, "yaml")) { "Compare with the published version" } }
         }
     } }
 }
@@ -96,8 +113,20 @@ async fn deleted<'d>(api: &ConsoleApi, draft: &'d EditorDraft) -> Result<Vec<&'d
 }
 
 fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Markup {
-    html! { section.sheet.fields {
-        h2 { "Publish" }
+    let draft = &editor.draft;
+    let is_blocked = editor.check.has_problems();
+    let is_new_broadcast = draft.is_broadcast() && draft.published(&draft.main).is_none();
+    let label = match draft.tree(&draft.main) {
+        Some(journey) if is_new_broadcast && journey["entry"]["schedule"]["at"] == "now" => "Send now",
+        _ if is_new_broadcast => "Schedule",
+        _ => "Publish",
+    };
+    let proposal = html! {
+        label { "Note for the reviewer" textarea name="reason" rows="3" maxlength="4000" {} }
+        button.primary[!editor.may_publish] name="do" value="propose" disabled[is_blocked] { "Ask for approval" }
+        p.hint { "A proposal needs a note, and takes effect when another person approves it." }
+    };
+    html! { section #decision.sheet.fields {
         @if let Some(version) = overtaken_by {
             label.tick { input type="checkbox" name="seen" value=(version); "Overwrite the newer published changes" }
         }
@@ -107,12 +136,16 @@ fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Mar
                 span { "Restore what was cancelled, archived or deleted: " bdi { (deleted.join(", ")) } }
             }
         }
-        label { "Note for the reviewer" textarea name="reason" rows="3" maxlength="4000" {} }
-        div.acts {
-            button.primary name="do" value="propose" { "Ask for approval" }
-            @if editor.may_publish { button name="do" value="publish" { "Publish without approval" } }
+        @if editor.may_publish {
+            // The browser script adds the number of recipients once they are counted.
+            button.primary.go name="do" value="publish" disabled[is_blocked] data-send=[is_new_broadcast.then_some(label)] { (label) }
+            @if is_new_broadcast && label != "Send now" {
+                p.hint { "Until it goes out, you can edit or cancel it, and the number of recipients can change." }
+            }
+            details.more { summary { "Ask a colleague to approve first" } div.fields { (proposal) } }
+        } @else {
+            (proposal)
         }
-        p.hint { "A proposal needs a note, and takes effect when another person approves it." }
     } }
 }
 
@@ -144,7 +177,7 @@ pub(super) async fn finish(
         .stored
         .files
         .iter()
-        .filter(|file| !check.unused_templates.contains(&file.name))
+        .filter(|file| !check.unused.contains(&file.name))
         .map(|file| pb::DocumentFile { name: new_file(&file.name), text: file.text.clone() })
         .collect();
     let edited_version = Some(draft.base_version().max(form.number("seen")));

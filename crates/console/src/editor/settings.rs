@@ -6,7 +6,8 @@ use serde_json::json;
 use super::codec::FieldCodec;
 use super::commands::EditorCommand;
 use super::form::DocumentForm;
-use super::preview;
+use super::{preview, template};
+use crate::components::time_zones::zone_link;
 
 /// Renders the form for a kind of document. Returns `None` for a kind that has no form.
 pub(super) fn show(kind: &str, form: &DocumentForm<'_>) -> Option<Markup> {
@@ -46,14 +47,17 @@ fn brand(form: &DocumentForm<'_>) -> Markup {
             (colour("background", "Background"))
             (form.select(FieldCodec::Optional, "typeface", "Typeface of headings", &[("", "Sans serif"), ("serif", "Serif")]))
         }
-        p.hint { "Baton darkens or lightens a colour where text would be hard to read." }
+        p.hint { "Buttons have exactly this colour. Headings and links are dark grey if it is too light to read." }
         (form.text(FieldCodec::Optional, "address", "Postal address"))
         div.row {
             (form.text(FieldCodec::Optional, "imprint_url", "Link to the legal notice"))
             (form.text(FieldCodec::Optional, "privacy_url", "Link to the privacy policy"))
         }
         (form.select(FieldCodec::Optional, "language", "Default language", &[("", "English"), ("de", "German"), ("fr", "French"), ("es", "Spanish")]))
-        (form.unshown_fields("", "kind id name sender_name sender_address logo colour background typeface address imprint_url privacy_url language"))
+        h2 { "Defaults" }
+        div { span.hint { "What new emails track" } (template::tracking(form, "track_new_emails")) }
+        p { "Time zone of customers without one: " (zone_link(&form.editor.draft.defaults.zone)) }
+        (form.unshown_fields("", "kind id name track_new_emails sender_name sender_address logo colour background typeface address imprint_url privacy_url language"))
     }
 }
 

@@ -7,18 +7,38 @@ use baton_journey::text::edit::{self, NotEditableError};
 use baton_journey::text::{SourceText, yaml};
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
+use serde_json::{Value, json};
 
+use super::comparison::PROPERTIES;
+use super::defaults::{self, SMS};
 use super::draft::{EditorDraft, path};
-use super::{blocks, broadcast, copies, split_name};
+use super::{broadcast, copies, split_name, subjects};
 use crate::actions::{self, FormAction};
+use crate::api::display_name;
 use crate::components::forms::PageContext;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
-use crate::pages::{ConsolePage, NavSection};
+use crate::pages::{ConsolePage, NavSection, library};
 use crate::visitor::ConsoleVisitor;
 
+/// The first email of a broadcast, a step or a template, unless the author chooses another.
+pub(super) const LETTER: &str = include_str!("starters/letter.yaml");
+
+/// The same for a message without a subject and a design.
+pub(super) const TEXT: &str = include_str!("starters/text.yaml");
+
+/// The order event of the starters, which the company's own replaces.
+const ORDER_EVENT: &str = "Order Completed";
+
+/// What the SMS starter adds to its draft, unless the company has it already.
+const SMS_DOCUMENTS: [(&str, &str); 3] = [
+    ("Channel", "kind: Channel\nid: sms\ntype: sms\n"),
+    ("Topic", "kind: Topic\nid: sms\nname: Text messages\ndefault: unsubscribed\n"),
+    ("Purpose", "kind: Purpose\nid: sms\nlegal_basis: consent\n"),
+];
+
 /// The kind, label, description and documents of each starter.
-pub(super) const STARTERS: [(&str, &str, &str, &str); 20] = [
+pub(super) const STARTERS: [(&str, &str, &str, &str); 22] = [
     ("Journey", "Welcome", "Greets customers who join a segment.", include_str!("starters/welcome.yaml")),
     (
         "Journey",
@@ -32,6 +52,7 @@ pub(super) const STARTERS: [(&str, &str, &str, &str); 20] = [
         "Writes to customers 60 days after their last order.",
         include_str!("starters/win-back.yaml"),
     ),
+    ("Journey", "Birthday", "Sends good wishes each year.", include_str!("starters/birthday.yaml")),
     ("Journey", "Receipt", "Confirms each order, and needs no consent.", include_str!("starters/receipt.yaml")),
     (
         "Journey",
@@ -39,13 +60,8 @@ pub(super) const STARTERS: [(&str, &str, &str, &str); 20] = [
         "A public form, and the email that confirms it.",
         include_str!("starters/sign-up.yaml"),
     ),
-    (
-        "Journey",
-        "Blank",
-        "Only an entry, for steps of your own.",
-        "kind: Journey\nid: new\ncategory: marketing\nentry:\n  event: \"\"\nsteps: []\n",
-    ),
-    ("Broadcast", "Newsletter", "Plain text, for any channel.", include_str!("starters/broadcast.yaml")),
+    ("Journey", "Blank", "Only an entry, for steps of your own.", include_str!("starters/blank.yaml")),
+    ("Broadcast", "Letter", "Only text, in the look of your brand.", include_str!("starters/broadcast.yaml")),
     (
         "Broadcast",
         "One story",
@@ -60,18 +76,14 @@ pub(super) const STARTERS: [(&str, &str, &str, &str); 20] = [
     ),
     (
         "Broadcast",
-        "Letter",
-        "Only text, in the look of your brand.",
-        concat!(include_str!("starters/broadcast.yaml"), "---\n", include_str!("starters/letter.yaml")),
+        "SMS",
+        "A text message, for customers who have agreed to those.",
+        concat!(include_str!("starters/sms.yaml"), "---\n", include_str!("starters/text.yaml")),
     ),
     ("Segment", "Blank", "Customers who match your conditions.", "kind: Segment\nid: new\nrule:\n  all: []\n"),
-    (
-        "Template",
-        "Letter",
-        "A subject and a text, to which you can add a design.",
-        include_str!("starters/template.yaml"),
-    ),
+    ("Template", "Letter", "Only text, in the look of your brand.", LETTER),
     ("Template", "One story", "An image, a text and a button.", include_str!("starters/story.yaml")),
+    ("Template", "Plain text", "For SMS and other channels.", TEXT),
     (
         "Topic",
         "Topic",
@@ -97,21 +109,25 @@ pub(crate) const SUBSCRIBERS: &str = "subscribers";
 /// The longest name of a new draft. It leaves room for the ids of templates and experiments that begin with the name.
 pub(crate) const NAME_CHARS_MAX: usize = 60;
 
-pub(crate) fn show(context: PageContext<'_>) -> ConsolePage {
+pub(crate) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let api = &context.visitor.api;
     let kind =
         STARTERS.iter().find(|starter| starter.0 == context.page.get("kind")).map_or("Journey", |starter| starter.0);
+    let templates =
+        if kind == "Broadcast" { library::templates(api, &api.documents("").await?).await? } else { vec![] };
     let body = html! {
         div.sheet.approval {
             (context.unless_allowed(FormAction::CreateDraft, "You need the author role to create a draft."))
-            (form(context, kind, context.page.get("starter")))
+            (form(context, kind, context.page.get("starter"), &templates))
         }
     };
-    ConsolePage::new(NavSection::for_kind(kind), &format!("New {}", kind.to_lowercase()), body)
-        .subtitle("A draft has no effect until it is published.")
+    Ok(ConsolePage::new(NavSection::for_kind(kind), &format!("New {}", kind.to_lowercase()), body)
+        .subtitle("A draft has no effect until it is published."))
 }
 
-/// Asks for a name and a starter. Unless `suggested` names one, the first is chosen.
-pub(crate) fn form(context: PageContext<'_>, kind: &str, suggested: &str) -> Markup {
+/// Asks for a name, and for a starter or one of the `templates`. Unless `suggested` names a starter, the first is
+/// chosen.
+pub(crate) fn form(context: PageContext<'_>, kind: &str, suggested: &str, templates: &[pb::Definition]) -> Markup {
     let starters = STARTERS.iter().filter(|starter| starter.0 == kind);
     let chosen = starters.clone().position(|starter| starter.1 == suggested).unwrap_or(0);
     let inputs = html! {
@@ -122,6 +138,10 @@ pub(crate) fn form(context: PageContext<'_>, kind: &str, suggested: &str) -> Mar
                     label { input type="radio" name="starter" value=(label) checked[index == chosen]; b { (label) } span.hint { (description) } }
                 }
             }
+            @if !templates.is_empty() { label { "Or copy a template" select name="template" {
+                option value="" { "None" }
+                @for template in templates { option value=(template.id) { (display_name(templates, "Template", &template.id)) } }
+            } } }
             p { button.primary { "Create draft" } }
         }
     };
@@ -157,7 +177,11 @@ pub(crate) async fn create(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<P
             return Err(refuse(&format!("`{id}` already exists: choose another name")));
         }
         match starter {
-            Some((.., text)) => fill(&mut draft, text)?,
+            Some(_) if kind == "Broadcast" && !form.get("template").is_empty() => {
+                let template = visitor.api.document("Template", form.get("template"), 0).await?.text;
+                fill(&mut draft, blank(kind), Some(&template))?;
+            }
+            Some((.., text)) => fill(&mut draft, text, None)?,
             None => copies::duplicate(&visitor.api, &mut draft, original).await?,
         }
         let typed = form.get("name").trim();
@@ -203,57 +227,90 @@ async fn load_source_documents(
     Ok((if is_broadcast { format!("Broadcast/{}", split_name(&main.name).1) } else { main.name }, files, version))
 }
 
-/// Adds the documents of a starter to an empty draft.
-pub(super) fn fill(draft: &mut EditorDraft, starter: &str) -> Result<(), NotEditableError> {
+/// Adds the documents of a starter to an empty draft, with the company's defaults. `template` replaces its messages.
+fn fill(draft: &mut EditorDraft, starter: &str, template: Option<&str>) -> Result<(), NotEditableError> {
     let main = draft.main.clone();
+    let (kind, id) = split_name(&main);
+    if kind == "Template" {
+        return defaults::add_template(draft, id, starter).map(drop);
+    }
     let documents = yaml::split_documents(&SourceText::new("", starter));
-    let id = draft.add(split_name(&main).0, split_name(&main).1, &documents[0].text)?;
+    draft.add(kind, id, &documents[0].text)?;
     let tree = draft.tree(&main).unwrap_or_default();
-    let mut values = Vec::new();
-    if tree["category"] == "marketing" {
-        values.extend([
-            ("topic".to_owned(), default_reference(draft, "Topic")),
-            ("purpose".to_owned(), default_reference(draft, "Purpose")),
-        ]);
-    }
+    let text_of = |position: usize| {
+        let own = documents.get(position + 1).map(|document| document.text.trim_start_matches("---\n"));
+        template.or(own).unwrap_or(LETTER)
+    };
+    let is_sms = starter.ends_with(TEXT);
+    let permission = |kind| if is_sms { SMS.to_owned() } else { defaults::permission(draft, kind) };
     let subscribers = if draft.ids("Segment").contains(&SUBSCRIBERS) { SUBSCRIBERS } else { "" };
-    let blanks = [
-        ("entry.schedule.audience.segment", subscribers.to_owned()),
-        ("entry.segment.enters", subscribers.to_owned()),
-        ("steps[0].message.confirm.topic", default_reference(draft, "Topic")),
-        ("steps[0].message.confirm.purpose", default_reference(draft, "Purpose")),
+    let mut values = vec![
+        ("entry.schedule.audience.segment", json!(subscribers)),
+        ("entry.segment.enters", json!(subscribers)),
+        ("steps[0].message.confirm.topic", json!(permission("Topic"))),
+        ("steps[0].message.confirm.purpose", json!(permission("Purpose"))),
     ];
-    values.extend(
-        blanks
-            .into_iter()
-            .filter(|(at, _)| edit::find(&tree, &path(at)).is_some())
-            .map(|(at, value)| (at.to_owned(), value)),
-    );
-    for (position, index) in broadcast::messages(&tree).enumerate() {
-        let text =
-            documents.get(position + 1).map_or(blank("Template"), |document| document.text.trim_start_matches("---\n"));
-        // A broadcast has starters of both kinds. The plain emails of a journey get the brand, if there is one.
-        let is_branded = !draft.is_broadcast()
-            && draft.published("Brand/default").is_some()
-            && default_reference(draft, "Channel") == "email";
-        let designed =
-            (is_branded && edit::get(text, &path("text")).is_some()).then(|| blocks::from_text(text)).transpose()?;
-        values.push((
-            format!("steps[{index}].message.template"),
-            draft.add("Template", &id, designed.as_deref().unwrap_or(text))?,
-        ));
-        values.push((format!("steps[{index}].message.channel"), default_reference(draft, "Channel")));
+    values.retain(|(at, _)| edit::find(&tree, &path(at)).is_some());
+    if let Some(event) = draft.defaults.revenue.get("event") {
+        let orders = ["entry.event", "exit[0].event"].into_iter();
+        let orders = orders.filter(|at| edit::find(&tree, &path(at)).is_some_and(|name| name == ORDER_EVENT));
+        values.extend(orders.map(|at| (at, event.clone())));
     }
-    values.into_iter().try_for_each(|(at, value)| draft.edit(&main, |text| edit::set(text, &path(&at), &value.into())))
+    if tree["category"] == "marketing" {
+        values.extend([("topic", json!(permission("Topic"))), ("purpose", json!(permission("Purpose")))]);
+        values.extend(draft.defaults.goal(&tree["goal"]).map(|goal| ("goal", goal)));
+    }
+    values.into_iter().try_for_each(|(at, value)| draft.edit(&main, |text| edit::set(text, &path(at), &value)))?;
+    for (position, index) in broadcast::messages(&tree).enumerate() {
+        let message = defaults::add_message(draft, "", text_of(position))?;
+        for field in ["channel", "template"] {
+            let at = path("steps").item(index).field("message").field(field);
+            draft.edit(&main, |text| edit::set(text, &at, &message[field]))?;
+        }
+    }
+    if is_sms { add_sms_documents(draft) } else { Ok(()) }
+}
+
+/// Gives an SMS broadcast the channel, the topic and the purpose that the company lacks.
+fn add_sms_documents(draft: &mut EditorDraft) -> Result<(), NotEditableError> {
+    let channel = draft.defaults.channel("sms").unwrap_or(SMS).to_owned();
+    for (kind, text) in SMS_DOCUMENTS {
+        let id = if kind == "Channel" { channel.as_str() } else { SMS };
+        if !draft.ids(kind).contains(&id) {
+            let text = match kind {
+                "Topic" => edit::set(text, &path("channels"), &json!([channel]))?,
+                _ => text.to_owned(),
+            };
+            draft.files.push(pb::DocumentFile { name: format!("{kind}/{id}"), text });
+        }
+    }
+    draft.edit(&draft.main.clone(), |text| edit::set(text, &path("steps[0].message.channel"), &channel.into()))
+}
+
+/// The fields of a template that still have the placeholder words of a starter.
+pub(super) fn placeholders(template: &Value) -> Vec<&'static str> {
+    let [letter, text] = [LETTER, TEXT].map(|starter| edit::get(starter, &path("")).unwrap_or_default());
+    let subject = template["subject"].as_str().unwrap_or_default();
+    let words = |template: &Value| template["blocks"][0]["text"].as_str().map(|text| text.trim().to_owned());
+    let is_only_greeting = template["blocks"][1].is_null() && words(template) == words(&letter);
+    let fields = [
+        ("subject", subjects::split(subject).unwrap_or([subject; 2]).iter().any(|it| letter["subject"] == *it)),
+        ("blocks[0].text", is_only_greeting),
+        ("text", template["text"] == text["text"]),
+    ];
+    fields.into_iter().filter_map(|(field, is_placeholder)| is_placeholder.then_some(field)).collect()
+}
+
+/// A `Revenue` document. `amount` and `order_id` are names of the event's properties, and the second can be empty.
+pub(crate) fn revenue(currency: &str, event: &str, amount: &str, order_id: &str) -> Result<String, NotEditableError> {
+    let key = (!order_id.is_empty()).then(|| ("key", PROPERTIES.field(order_id)));
+    let fields = [("currency", currency.to_owned()), ("event", event.to_owned()), ("value", PROPERTIES.field(amount))];
+    fields
+        .into_iter()
+        .chain(key)
+        .try_fold(blank("Revenue").to_owned(), |text, (field, value)| edit::set(&text, &path(field), &value.into()))
 }
 
 pub(crate) fn blank(kind: &str) -> &'static str {
     STARTERS.iter().find(|starter| starter.0 == kind).map_or("", |starter| starter.3)
-}
-
-/// Returns the id to preselect: the only document of a kind, or the channel `email`. Otherwise it is empty, so that the
-/// author must choose.
-pub(super) fn default_reference(draft: &EditorDraft, kind: &str) -> String {
-    let ids = draft.ids(kind);
-    ids.iter().find(|id| ids.len() == 1 || (kind, **id) == ("Channel", "email")).copied().unwrap_or_default().to_owned()
 }

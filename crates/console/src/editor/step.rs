@@ -2,6 +2,7 @@
 
 use baton_journey::text::edit::NotEditableError;
 use baton_model::span::CalendarSpan;
+use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
@@ -10,12 +11,18 @@ use super::commands::EditorCommand;
 use super::draft::EditorDraft;
 use super::form::DocumentForm;
 use super::rules::{self, RuleSubject};
-use super::{graph, journey, split_name, starters, template};
+use super::{defaults, graph, journey, split_name, starters, template};
+use crate::api::display_name;
 use crate::components::text::{prose, spaced};
 
-/// The field of each kind, the id of a new step, its label and its description.
-const KINDS: [(&str, &str, &str, &str); 10] = [
-    ("message", "message", "Send a message", "An email, SMS, push notification or other message."),
+/// The name, the label and the description of each kind of new message.
+const MESSAGES: [(&str, &str, &str); 2] = [
+    ("email", "Send an email", "In the look of your brand."),
+    ("text", "Send a text", "An SMS, push notification or chat message."),
+];
+
+/// The field of each other kind of step, the id of a new step, its label and its description.
+const KINDS: [(&str, &str, &str, &str); 9] = [
     ("delay", "wait", "Wait", "For a while, or until a time of day."),
     (
         "wait_for",
@@ -39,7 +46,11 @@ pub(super) fn title(step: &Value) -> &str {
 /// What a step does, in one line.
 pub(super) fn describe(step: &Value) -> String {
     let kind = graph::kind(step);
-    let label = KINDS.iter().find(|known| known.0 == kind).map_or(spaced(kind), |known| known.2.to_owned());
+    let label = match KINDS.iter().find(|known| known.0 == kind) {
+        Some(known) => known.2.to_owned(),
+        None if kind == "message" => "Send a message".to_owned(),
+        None => spaced(kind),
+    };
     let details = ["/for", "/until/local_time", "/event", "/channel", "/channels/0", "/add", "/who", ""];
     match details.iter().find_map(|pointer| step[kind].pointer(pointer)?.as_str()).filter(|detail| !detail.is_empty()) {
         Some(detail) if step[kind]["for"].is_string() => {
@@ -50,11 +61,17 @@ pub(super) fn describe(step: &Value) -> String {
     }
 }
 
-/// The choice of a step to insert into an edge.
-pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str) -> Markup {
+/// The choice of a step to insert into an edge. A message can begin as a copy of one of the `templates`.
+pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str, templates: &[pb::Definition]) -> Markup {
+    let copies = templates.iter().map(|template| {
+        let command = EditorCommand::AddCopiedMessage(edge.to_owned(), format!("Template/{}", template.id));
+        (display_name(templates, "Template", &template.id), command)
+    });
+    let kinds = MESSAGES.into_iter().chain(KINDS.map(|(kind, _, label, description)| (kind, label, description)));
     html! { section.sheet {
         h2 { "Add a step" }
-        @for (kind, _, label, description) in KINDS {
+        @if !templates.is_empty() { div.item { (form.menu("Send a copy of a template", copies)) } }
+        @for (kind, label, description) in kinds {
             div.item {
                 (form.button(&EditorCommand::AddStep(edge.to_owned(), kind.to_owned()), label))
                 p.hint { (description) }
@@ -63,18 +80,27 @@ pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str) -> Markup {
     } }
 }
 
-/// Inserts a step, and returns its id. A message gets a template of its own.
+/// Inserts a message step with a template of its own, and returns its id.
+pub(super) fn add_message(
+    draft: &mut EditorDraft,
+    file: &str,
+    edge: &str,
+    template: &str,
+) -> Result<String, NotEditableError> {
+    let id = graph::unused_id(&draft.tree(file).unwrap_or_default(), "message");
+    let message = defaults::add_message(draft, &format!("-{id}"), template)?;
+    draft.edit(file, |text| graph::insert(text, edge, &json!({"id": id, "message": message})))?;
+    Ok(id)
+}
+
+/// Inserts a step, and returns its id.
 pub(super) fn add(draft: &mut EditorDraft, file: &str, edge: &str, kind: &str) -> Result<String, NotEditableError> {
     let wanted = KINDS.iter().find(|known| known.0 == kind).map_or(kind, |known| known.1);
     let id = graph::unused_id(&draft.tree(file).unwrap_or_default(), wanted);
     let long_id = format!("{}-{id}", split_name(file).1);
     let body = match kind {
-        "message" => {
-            json!({
-                "template": draft.add("Template", &long_id, starters::blank("Template"))?,
-                "channel": starters::default_reference(draft, "Channel"),
-            })
-        }
+        "email" => return add_message(draft, file, edge, starters::LETTER),
+        "text" => return add_message(draft, file, edge, starters::TEXT),
         "delay" => json!({"for": "1d"}),
         "wait_for" => json!({"event": "", "timeout": "3d"}),
         "time_window" => json!({"from": "09:00", "to": "17:00"}),
@@ -153,7 +179,7 @@ fn kind_fields(form: &DocumentForm<'_>, here: &str, step: &Value) -> Markup {
                 div.apart { h3 { "Condition " (index + 1) } (form.remove(&at(&format!("cases[{index}]")), "Remove this branch")) }
                 (rules::builder(form, &at(&format!("cases[{index}].when")), RuleSubject::Customer))
             }
-            p { (form.button(&EditorCommand::Append(at("cases"), json!({"when": {"all": []}, "then": body["else"]})), "Add a case")) }
+            p { (form.button(&EditorCommand::Append(at("cases"), json!({"when": {"all": []}, "then": body["else"]})), "Add a condition")) }
         },
         "split" => {
             @let variants = body["variants"].as_array().map_or(&[][..], Vec::as_slice);
@@ -204,7 +230,6 @@ pub(super) fn message(form: &DocumentForm<'_>, whole: &str) -> Markup {
         div.row {
             @if form.get(&at("channels")).is_some() { (form.text(FieldCodec::List, &at("channels"), "Channels")) }
             @else { (form.reference(FieldCodec::Required, &at("channel"), "Channel", "Channel")) }
-            (form.reference(FieldCodec::Required, &at("template"), "Template", "Template"))
         }
         div.fields { @if let Some(template) = &template { (template::text_inputs(template)) } }
         @let sharing = form.editor.shared_template_notice(&format!("Template/{id}"));
@@ -213,9 +238,12 @@ pub(super) fn message(form: &DocumentForm<'_>, whole: &str) -> Markup {
             @if sharing.is_some() {
                 (form.button(&EditorCommand::CopyTemplate(at("template")), "Edit a copy"))
                 (form.link("Template", id, "Edit the shared template"))
-            } @else {
+            } @else if template.is_some() {
                 (form.link("Template", id, "Edit content"))
-            } (form.button(&EditorCommand::Create(at("template"), "Template".to_owned(), json!("")), "New template")) }
+            } @else {
+                (form.button(&EditorCommand::Create(at("template"), "Template".to_owned(), json!("")), "Write the message"))
+            }
+        }
         div.fields { @for name in variables.into_iter().filter(|name| !name.contains(['.', '['])) {
             (form.field(FieldCodec::Binding, &at(&format!("vars.{name}")), &format!("Value for {name}"), |inputs| html! {
                 (inputs.select(0, "Source", &sources)) (inputs.text(1, name, (inputs.parts[0] == "trait").then_some("traits")))

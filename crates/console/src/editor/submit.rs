@@ -13,7 +13,7 @@ use super::codec::{FieldCodec, unix_lines};
 use super::commands::{self, EditorCommand};
 use super::draft::{EditorDraft, path};
 use super::names::NameSuggestions;
-use super::{broadcast, copies, preview, review, translations};
+use super::{preview, review, translations};
 use crate::components::forms::PageContext;
 use crate::error::ConsoleError;
 use crate::frame;
@@ -51,13 +51,11 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, body: &[u8]) -> Result<PageRe
         draft.open(api, name).await?;
     }
     let before = draft.files.clone();
-    let shown = draft.tree(&draft.main).unwrap_or_default();
-    let mut applied = apply(&mut draft, &fields, &NameSuggestions::load(api).await);
+    let applied = apply(&mut draft, &fields, &NameSuggestions::load(api).await);
     if applied.is_ok() && fields.iter().all(|field| field.codec != FieldCodec::Yaml) {
         for file in &before {
             draft.edit(&file.name, |text| translations::mark_outdated(&file.text, text))?;
         }
-        applied = copies::copy_chosen(api, &mut draft, &shown).await;
     }
     let is_unchanged = draft.modified_files() == draft.stored.files;
     let is_repetition = draft.is_stored() && applied.is_ok() && is_unchanged && form.get("do").is_empty();
@@ -70,11 +68,8 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, body: &[u8]) -> Result<PageRe
         return Err(Status::aborted(format!("this draft has since been {what}")).into());
     }
     applied?;
-    if let Some((file, EditorCommand::CopyTemplate(at))) = &command {
-        draft.open(api, &copies::template_at(&draft, file, at)).await?;
-    }
-    if let Some((file, EditorCommand::SplitTest(true))) = &command {
-        draft.open(api, &broadcast::template(&draft.tree(file).unwrap_or_default(), 0)).await?;
+    if let Some(template) = command.as_ref().and_then(|(file, command)| command.needed_template(&draft, file)) {
+        draft.open(api, &template).await?;
     }
     match (form.get("do"), command) {
         (_, Some((file, command))) => page = command.apply(&mut draft, &file, &form, page)?,

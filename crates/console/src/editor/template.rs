@@ -6,8 +6,9 @@ use tonic::Status;
 
 use super::codec::FieldCodec;
 use super::commands::EditorCommand;
+use super::defaults::{self, has_design};
 use super::form::DocumentForm;
-use super::{blocks, preview, starters, translations};
+use super::{blocks, preview, translations};
 use crate::api::ConsoleApi;
 use crate::page_url::PageUrl;
 use crate::pages::library::used_by;
@@ -48,7 +49,7 @@ pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
                     }
                 } }
             }
-            (form.text(FieldCodec::Optional, &at("subject"), "Subject"))
+            (subject(form, &at("subject")))
             @if form.get("blocks").is_some() {
                 (form.text(FieldCodec::Optional, &at("preview_text"), "Preview text"))
                 div { @if form.get(&at("to_check")).is_some() { (form.button(&EditorCommand::Remove(at("to_check")), "Both are still right")) } }
@@ -61,13 +62,17 @@ pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
                 (form.button(&EditorCommand::AddLanguage, "Add a translation"))
                 @if !chosen.is_empty() { (form.button(&EditorCommand::RemoveLanguage(chosen.to_owned()), "Remove this translation")) }
             } } }
-            (form.unshown_fields("", "kind id name subject preview_text blocks from reply_to track text html mjml languages vars"))
+            (form.unshown_fields("", "kind id name subject preview_text blocks from reply_to track view_in_browser text html mjml languages vars"))
         }
         section.sheet.fields {
             h2 { "Sender and tracking" }
             div.row { (form.text(FieldCodec::Optional, &at("from"), "From")) (form.text(FieldCodec::Optional, &at("reply_to"), "Reply to")) }
             p.hint { "By default, emails come from the sender of your brand." }
-            (tracking(form))
+            @if has_design(&form.tree) || form.get("track").is_some() { (tracking(form, "track")) }
+            @else { p.hint { "To track opens and clicks, add a design." } }
+            @if form.get("blocks").is_some() {
+                (form.select(FieldCodec::Flag, "view_in_browser", "“View in browser” link", &[("true", "In the footer"), ("", "None")]))
+            }
         }
         @if names("vars").next().is_some() { section.sheet.fields {
             h2 { "Variables" }
@@ -85,10 +90,26 @@ pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
 
 /// The subject and text for the form of a step. A shared template is edited on its own page.
 pub(super) fn text_inputs(form: &DocumentForm<'_>) -> Markup {
+    let is_one_text = form.count("blocks") == 1 && form.get("blocks[0].text").is_some();
     html! { @if form.editor.shared_template_notice(&form.file).is_none() {
-        (form.text(FieldCodec::Optional, "subject", "Subject"))
-        @if !has_design(form) { (form.text_area(FieldCodec::Required, "text", "Text")) }
+        (subject(form, "subject"))
+        @if !has_design(&form.tree) { (form.text_area(FieldCodec::Required, "text", "Text")) }
+        @else if is_one_text { (form.text_area(FieldCodec::Required, "blocks[0].text", "Text")) }
     } }
+}
+
+/// Renders the subject, or both subjects of a test.
+fn subject(form: &DocumentForm<'_>, at: &str) -> Markup {
+    if FieldCodec::Subjects.to_inputs(form.get(at)).is_none() {
+        return form.text(FieldCodec::Optional, at, "Subject");
+    }
+    form.field(FieldCodec::Subjects, at, "Subjects", |inputs| {
+        html! { div.subjects {
+            span { "A" } (inputs.text(0, "Subject", None))
+            span { "B" } (inputs.text(1, "Subject of B", None))
+            p.hint { "Both variants share everything else." }
+        } }
+    })
 }
 
 /// The bodies of a template without blocks.
@@ -103,39 +124,33 @@ fn source(form: &DocumentForm<'_>, prefix: &str) -> Markup {
         div.acts {
             (values(form))
             @if let Some(field) = design { (form.button(&EditorCommand::Remove(format!("{prefix}{field}")), "Remove the design")) }
-            @else if !has_design(form) { (form.button(&EditorCommand::AddDesign, "Add a design")) }
+            @else if !has_design(&form.tree) { (form.button(&EditorCommand::AddDesign, "Add a design")) }
         }
     }
 }
 
-fn tracking(form: &DocumentForm<'_>) -> Markup {
-    let consent = form
-        .get("track.consent")
-        .cloned()
-        .unwrap_or_else(|| starters::default_reference(&form.editor.draft, "Purpose").into());
-    let current = ["opens", "clicks"].map(|field| form.tree["track"][field] == true);
+/// Renders the choice of what to track, for the value at `at`.
+pub(super) fn tracking(form: &DocumentForm<'_>, at: &str) -> Markup {
+    let draft = &form.editor.draft;
+    let known =
+        [&form.tree[at], &draft.defaults.brand["track_new_emails"]].map(|tracking| tracking["consent"].as_str());
+    let consent = known[0].or(known[1]).map_or_else(|| defaults::permission(draft, "Purpose"), str::to_owned);
+    let current = ["opens", "clicks"].map(|field| form.tree[at][field] == true);
     let choice = |label, opens, clicks| {
-        (
-            label,
-            current == [opens, clicks],
-            EditorCommand::Set("track".to_owned(), json!({"opens": opens, "clicks": clicks, "consent": consent})),
-        )
+        let tracking = json!({"opens": opens, "clicks": clicks, "consent": consent});
+        (label, current == [opens, clicks], EditorCommand::Set(at.to_owned(), tracking))
     };
-    let is_on = form.get("track").is_some();
+    let is_on = current.contains(&true);
     let choices = [
-        ("No tracking", !is_on, EditorCommand::Remove("track".to_owned())),
+        ("No tracking", !is_on, EditorCommand::Remove(at.to_owned())),
         choice("Clicks", false, true),
         choice("Opens", true, false),
         choice("Opens and clicks", true, true),
     ];
     html! {
-        @if is_on || has_design(form) { p { (form.switch(choices)) } } @else { p.hint { "To track opens and clicks, add a design." } }
-        @if is_on { (form.reference(FieldCodec::Required, "track.consent", "Track only customers who consent to", "Purpose")) }
+        p { (form.switch(choices)) }
+        div { @if is_on { (form.reference(FieldCodec::Required, &format!("{at}.consent"), "Track only customers who consent to", "Purpose")) } }
     }
-}
-
-fn has_design(form: &DocumentForm<'_>) -> bool {
-    ["blocks", "html", "mjml"].iter().any(|field| form.get(field).is_some())
 }
 
 /// The translation that the page shows, or empty for the default content.

@@ -18,7 +18,9 @@ use crate::visitor::{ConsoleVisitor, HttpCaller};
 /// A generous limit for the upload form. The API enforces the exact limit for the image.
 const FORM_BYTES_MAX: u64 = 2 << 20;
 const TOO_LARGE: &str = "The image is larger than 1 MiB. A width of 1,200 pixels is enough for an email.";
-const TYPES: &str = "image/png,image/jpeg,image/gif";
+/// The browser script converts other formats than PNG, JPEG and GIF.
+const TYPES: &str = "image/*";
+const IMAGE_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let images = context.visitor.api.images().list(pb::ListImagesRequest::default()).await?.into_inner().images;
@@ -26,7 +28,10 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         @if context.visitor.may_call(FormAction::DeleteImage.method()) {
             form.sheet.fields method="post" action=(PageUrl::new("images")) enctype="multipart/form-data" {
                 input type="hidden" name="token" value=(context.visitor.csrf_token());
-                label.drop { "A PNG, JPEG or GIF file of up to 1 MiB" input type="file" name="file" accept=(TYPES) required; }
+                label.drop {
+                    "An image. Large photos are reduced."
+                    input type="file" name="file" accept=(TYPES) required data-image data-bytes-max=(IMAGE_BYTES_MAX);
+                }
                 p { button.primary name="do" value="list" { "Upload" } }
             }
         }
@@ -74,9 +79,9 @@ pub(crate) async fn upload(
 pub(crate) fn chooser(url_input: &Markup) -> Markup {
     html! {
         div.drop.fields {
-            label.scripted { "Upload an image" input type="file" accept=(TYPES) data-image data-bytes-max=(1 << 20) data-too-large=(TOO_LARGE); }
+            label.scripted { "Upload an image" input type="file" accept=(TYPES) data-image data-bytes-max=(IMAGE_BYTES_MAX) data-too-large=(TOO_LARGE); }
             (url_input)
-            p.hint role="status" { "PNG, JPEG or GIF, up to 1 MiB. " a href=(PageUrl::new("images")) target="_blank" { "All images" } }
+            p.hint role="status" { "Large photos are reduced. " a href=(PageUrl::new("images")) target="_blank" { "All images" } }
         }
     }
 }

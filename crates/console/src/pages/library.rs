@@ -28,7 +28,8 @@ pub(super) async fn show(PageContext { visitor, page: address }: PageContext<'_>
     if section == NavSection::Segments {
         sizes = api.customers().list_segments(pb::ListSegmentsRequest::default()).await?.into_inner().segments;
     }
-    let rows = html! { @for document in documents?.iter().filter(|document| NavSection::for_kind(&document.kind) == section) { tr {
+    let documents = if kind == "Template" { templates(api, &documents?).await? } else { documents? };
+    let rows = html! { @for document in documents.iter().filter(|document| NavSection::for_kind(&document.kind) == section) { tr {
         td {
             a href=(PageUrl::editor(&document.kind, &document.id)) {
                 b { bdi { (if document.name.is_empty() { &document.id } else { &document.name }) } }
@@ -95,6 +96,27 @@ pub(super) async fn drafts(visitor: &ConsoleVisitor, section: NavSection) -> Mar
         }
     };
     html! { @if !rows.0.is_empty() { section #drafts.sheet { h2 { "Drafts" } (rows) } } }
+}
+
+/// The templates among `documents`, without the messages that belong to a campaign and are edited there.
+pub(crate) async fn templates(api: &ConsoleApi, documents: &[pb::Definition]) -> Result<Vec<pb::Definition>, Status> {
+    let mut templates = Vec::new();
+    for template in documents.iter().filter(|document| document.kind == "Template") {
+        let is_owner = |user: &pb::Definition| user.kind == "Journey" && is_named_for(&template.id, &user.id);
+        // Most have the id of their campaign. Only the few others are looked up.
+        let is_owned = documents.iter().any(|user| user.id == template.id && is_owner(user))
+            || documents.iter().any(is_owner)
+                && matches!(&api.dependents(&format!("Template/{}", template.id)).await?[..], [only] if is_owner(only));
+        if !is_owned {
+            templates.push(template.clone());
+        }
+    }
+    Ok(templates)
+}
+
+/// Whether the editor would give this id to a template or a segment that it makes for a journey.
+pub(crate) fn is_named_for(id: &str, journey: &str) -> bool {
+    id.strip_prefix(journey).is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
 }
 
 /// The published documents that refer to a segment or a template.

@@ -25,7 +25,8 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let is_pending = proposal.state == OPEN && details.errors.is_empty();
     let api = &context.visitor.api;
     let pending = if is_pending { proposed::with_broadcasts(api, &details).await? } else { Vec::new() };
-    let broadcasts = proposed::broadcasts(api, context.page, &pending).await;
+    let campaigns = proposed::campaigns(api, context.page, &pending).await;
+    let has_broadcast = pending.iter().any(|change| broadcast::time(&change.text).is_some());
     let documents = api.documents("Journey").await?;
     let body = html! { div.with-side {
         div {
@@ -40,8 +41,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                     "as of version " (proposal.base_version)
                 }
             }
-            @if broadcasts.0.is_empty() { (headline_stats(&proposal, &details)) } @else { (broadcasts) }
-                (panels::recipient_panels(&PageUrl::new("panel").with("proposal", context.page.get("id")), &details.messages))
+            @if !has_broadcast { (headline_stats(&proposal, &details)) }
+            (campaigns)
+            (panels::recipient_panels("recipients", &PageUrl::new("panel").with("proposal", context.page.get("id")), &details.messages, &documents))
             @if proposal.state == APPROVED && !details.insights_since.is_empty() { section.sheet {
                 h2 { "Since its approval" }
                 (results(&details.insights_since, &details.experiments_since, &documents))

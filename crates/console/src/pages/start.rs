@@ -1,5 +1,6 @@
 //! The first steps, from an empty cluster to a newsletter. Their progress is derived from the data.
 
+mod defaults;
 pub(crate) mod save;
 
 use std::time::Duration;
@@ -77,6 +78,12 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             form("brand", appearance(&brand)),
         ),
         (
+            "Choose your defaults",
+            "Your time zone, what new emails track, and what counts as revenue",
+            brand.get(defaults::TRACKING).is_some(),
+            form("defaults", defaults::inputs(context.visitor, &brand, &settings).await?),
+        ),
+        (
             "Import your subscribers",
             "From a CSV or Excel file, with those who have unsubscribed",
             stats.customers > 0,
@@ -86,10 +93,14 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             "Write it, test it, send it",
             "Start from a layout in your colours",
             has_sent(&stats),
-            starters::form(context, "Broadcast", "One story"),
+            starters::form(context, "Broadcast", "One story", &[]),
         ),
     ];
-    let next = steps.iter().position(|(_, _, is_done, _)| !is_done);
+    let is_next = |(title, _, is_done, _): &(&str, _, bool, _)| match context.page.get("step") {
+        "" => !is_done,
+        wanted => title.ends_with(wanted),
+    };
+    let next = steps.iter().position(is_next);
     let starter = |name| PageUrl::new("new").with("kind", "Journey").with("starter", name);
     let body = html! {
         (notes(&delivery))
@@ -116,7 +127,6 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                     }
                     a href=(starter("Sign-up form")) { "Add a sign-up form" }
                     a href=(starter("Welcome")) { "Welcome new subscribers" }
-                    a href=(PageUrl::editor("Revenue", "default")) { "Define revenue" }
                     a href=(PageUrl::new("new").with("kind", "Policy")) { "Limit when and how often you send" }
                 }
             }
@@ -176,7 +186,7 @@ fn appearance(brand: &Value) -> Markup {
         label { "Company name" input name="name" value=[brand["name"].as_str()] required maxlength="100"; }
         (images::chooser(&html! { label { "URL of the logo" input type="url" name="logo" value=[brand["logo"].as_str()]; } }))
         div.row {
-            label { "Buttons and headings" input type="color" name="colour" value=(brand["colour"].as_str().unwrap_or(&usual.accent)); }
+            label { "Buttons and headings" input type="color" name="colour" value=(brand["colour"].as_str().unwrap_or(&usual.button)); }
             label { "Background" input type="color" name="background" value=(brand["background"].as_str().unwrap_or(&usual.background)); }
             label { "Typeface of headings" select name="typeface" {
                 option value="" { "Sans serif" }

@@ -83,6 +83,11 @@ impl Customer {
         self.dry_run_turn(environment).govern(|ledger, policy_context, _| cap_uses(ledger, policy_context))
     }
 
+    /// Returns the customer's own time zone, if it is known.
+    pub fn own_zone(&self) -> Option<&TimeZone> {
+        self.state.zone.get()
+    }
+
     /// Returns the time zone in which to show the customer's times: their own, else the journey's, else the cluster's.
     pub fn explain_zone(&mut self, journey: Option<&JourneyId>, environment: &DecisionEnvironment<'_>) -> TimeZone {
         let turn = self.dry_run_turn(environment);

@@ -116,10 +116,12 @@ impl RecipientPage {
 
     fn frame(&self, is_done: bool, heading: &str, body: &Markup) -> Response {
         let brand = &self.brand;
-        let Palette { accent, accent_on_dark, background } = brand.palette();
-        let style =
-            format!(":root {{ --accent: {accent}; --accent-on-dark: {accent_on_dark}; --ground: {background}; }}\n")
-                + include_str!("page.css");
+        let Palette { button, on_button, accent, accent_on_dark, background } = brand.palette();
+        let style = format!(
+            ":root {{ --button: {button}; --on-button: {on_button}; --accent: {accent}; \
+             --accent-on-dark: {accent_on_dark}; --ground: {background}; }}\n{}",
+            include_str!("page.css")
+        );
         let page = html! {
             (DOCTYPE)
             html lang=(self.language) {

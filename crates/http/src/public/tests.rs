@@ -71,6 +71,10 @@ impl PreferenceService for FakeHandlers {
         Box::pin(async { Err(PreferencesError::InvalidLink) })
     }
 
+    fn view(&self, _: String) -> BoxFuture<'_, Result<Option<String>, PreferencesError>> {
+        unreachable!("there are no emails here")
+    }
+
     fn image(&self, _: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>> {
         Box::pin(async { Ok(None) })
     }

@@ -12,8 +12,11 @@ pub const BLOCKS_MAX: usize = 60;
 /// The maximum number of products in a block, which all share one row.
 pub const PRODUCTS_MAX: usize = 4;
 
-/// A part of an email. Set exactly one of `heading`, `text`, `image`, `button`, `products`, `divider` and `mjml`, or
-/// both `image` and `text` to show them side by side. Words and links can have values, such as
+/// The maximum number of items that a cart shows. Further ones are left out, so that email clients do not truncate it.
+pub const CART_ITEMS_MAX: usize = 20;
+
+/// A part of an email. Set exactly one of `heading`, `text`, `image`, `button`, `products`, `cart`, `divider` and
+/// `mjml`, or both `image` and `text` to show them side by side. Words and links can have values, such as
 /// `{{ customer.first_name }}`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -33,6 +36,8 @@ pub struct EmailBlock {
     pub link: Option<String>,
     /// A row of catalog items.
     pub products: Option<ProductsBlock>,
+    /// The items of the cart or the order in the event that started the journey.
+    pub cart: Option<CartBlock>,
     /// If `true`, a horizontal line.
     #[serde(default)]
     pub divider: bool,
@@ -84,6 +89,19 @@ pub struct ProductsBlock {
     pub currency: Option<String>,
 }
 
+/// Up to 20 items of the entry event, with the same fields as products and their `quantity`. An event without the list
+/// is shown as one item.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Cart")]
+pub struct CartBlock {
+    /// The event's property with the list of items.
+    #[serde(default = "CartBlock::default_items")]
+    pub items: String,
+    /// The currency of prices that are numbers, such as `EUR`. By default a price is printed as it is sent.
+    pub currency: Option<String>,
+}
+
 impl EmailBlock {
     /// The fields that can be translated.
     pub const TRANSLATABLE_FIELDS: [&str; 4] = ["heading", "text", "description", "button"];
@@ -118,12 +136,15 @@ impl EmailBlock {
             self.text.is_some() || self.image.is_some(),
             self.button.is_some(),
             self.products.is_some(),
+            self.cart.is_some(),
             self.divider,
             self.mjml.is_some(),
         ];
         if kinds.into_iter().filter(|is_set| *is_set).count() != 1 {
-            problems
-                .push(("", "expected one of `heading`, `text`, `image`, `button`, `products`, `divider` and `mjml`"));
+            problems.push((
+                "",
+                "expected one of `heading`, `text`, `image`, `button`, `products`, `cart`, `divider` and `mjml`",
+            ));
         }
         for (field, words) in self.translatable_fields() {
             if field != "description" && words.trim().is_empty() {
@@ -150,13 +171,13 @@ impl EmailBlock {
             _ => {}
         }
         problems.extend(self.products.as_ref().and_then(ProductsBlock::problem));
+        problems.extend(self.cart.as_ref().and_then(CartBlock::problem));
         problems
     }
 }
 
 impl ProductsBlock {
     fn problem(&self) -> Option<(&'static str, &'static str)> {
-        let is_code = |code: &String| code.len() == 3 && code.bytes().all(|letter| letter.is_ascii_uppercase());
         match (&self.catalog, &self.recommender) {
             (Some(_), Some(_)) | (None, None) => Some(("products", "choose either a `catalog` or a `recommender`")),
             (Some(_), None) if !(1..=PRODUCTS_MAX).contains(&self.items.len()) => {
@@ -165,12 +186,27 @@ impl ProductsBlock {
             _ if self.count.is_some_and(|count| !(1..=PRODUCTS_MAX).contains(&count)) => {
                 Some(("products.count", "expected 1 to 4 items"))
             }
-            _ if !self.currency.iter().all(is_code) => {
-                Some(("products.currency", "expected a currency code such as `EUR`"))
-            }
-            _ => None,
+            _ => currency_problem("products.currency", self.currency.as_ref()),
         }
     }
+}
+
+impl CartBlock {
+    fn default_items() -> String {
+        "products".to_owned()
+    }
+
+    fn problem(&self) -> Option<(&'static str, &'static str)> {
+        if self.items.is_empty() || !self.items.chars().all(|sign| sign.is_alphanumeric() || "_- ".contains(sign)) {
+            return Some(("cart.items", "expected the name of one property, such as `products` or `line_items`"));
+        }
+        currency_problem("cart.currency", self.currency.as_ref())
+    }
+}
+
+fn currency_problem(field: &'static str, currency: Option<&String>) -> Option<(&'static str, &'static str)> {
+    let is_code = |code: &String| code.len() == 3 && code.bytes().all(|letter| letter.is_ascii_uppercase());
+    (!currency.is_none_or(is_code)).then_some((field, "expected a currency code such as `EUR`"))
 }
 
 /// The variable that has the items of a block.

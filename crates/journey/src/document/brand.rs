@@ -1,6 +1,7 @@
 //! The fields of a `Brand` document, as its author writes them.
 
 use baton_model::brand::Typeface;
+use baton_model::tracking::Tracking;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ pub struct BrandDocument {
     pub id: String,
     /// The company's name.
     pub name: String,
-    /// The URL of an image that is shown beside the name. Emails leave out a `data:` URL.
+    /// The URL of an image. Pages show it beside the name, and emails instead of the name, unless it is a `data:` URL.
     #[serde(default)]
     pub logo: Option<String>,
     /// The colour of the name and of buttons, such as `"#2c5a41"`.
@@ -43,6 +44,10 @@ pub struct BrandDocument {
     /// The language for recipients whose own language has no texts. Defaults to `en`.
     #[serde(default)]
     pub language: Option<String>,
+    /// The `track` that the console gives each new email that is not transactional. It changes no existing template.
+    /// Without `opens` and `clicks`, new emails are not tracked.
+    #[serde(default)]
+    pub track_new_emails: Option<Tracking>,
     /// Texts that replace the built-in ones or add a language, by language code and name.
     #[serde(default)]
     pub texts: BTreeMap<String, BTreeMap<String, String>>,

@@ -67,6 +67,10 @@ pub struct TemplateDocument {
     /// Enables open and click tracking. Requires `blocks`, `html` or `mjml`.
     #[serde(default)]
     pub track: Option<Tracking>,
+    /// If `true`, an email has `message.view_url`, a link that shows it in a browser. `blocks` put that link into the
+    /// footer. Requires `blocks`, `html` or `mjml`.
+    #[serde(default)]
+    pub view_in_browser: bool,
     /// Up to 10 addresses that get a visible copy of an email, each in Liquid. One that renders as empty is left out.
     #[serde(default)]
     pub cc: Option<OneOrMany<String>>,
@@ -144,6 +148,11 @@ pub struct VariableDocument {
 }
 
 impl TemplateDocument {
+    /// Whether its emails have an HTML body.
+    pub fn has_html(&self) -> bool {
+        self.html.is_some() || self.mjml.is_some() || self.blocks.is_some()
+    }
+
     /// Returns the top-level content, which applies when there is no matching translation.
     pub fn default_content(&self) -> TemplateContent {
         let Self { from, reply_to, subject, text, html, mjml, held, cc, bcc, headers, attachments, utm, .. } =

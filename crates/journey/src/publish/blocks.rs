@@ -37,6 +37,7 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>
         reporter.add(&DocumentPath::root().field("subject"), "an email needs a subject: add `subject`");
     }
     for (index, block) in blocks.iter().enumerate() {
+        reporter.require_format(DataFormat::CARTS_AND_BROWSER_VIEWS, &list.item(index), &["cart"]);
         let problems = block.problems();
         for (field, problem) in &problems {
             reporter.add(&list.item(index).join(field), *problem);
@@ -79,7 +80,7 @@ pub(super) fn lay_out(
             None => layout.add(index, format!("blocks[{index}]"), block),
         }
     }
-    layout.finish(content);
+    layout.finish(body.view_in_browser, content);
 }
 
 /// The variable of each block of products, with its name and the field that defines it.

@@ -6,10 +6,12 @@ use baton_model::address::is_email;
 use baton_model::brand::{Brand, Rgb, Text};
 use baton_model::format::DataFormat;
 use baton_model::language::Language;
+use baton_model::taxonomy::Taxonomy;
+use baton_model::text_id::PurposeId;
 
 use crate::document::brand::BrandDocument;
 use crate::document::topic::{DESCRIPTION_MAX, NAME_MAX};
-use crate::document::{Document, DocumentBody};
+use crate::document::{Document, DocumentBody, DocumentKind};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
 use crate::publish::topic_texts::{check_display_length, language};
@@ -23,7 +25,7 @@ pub(super) const ID: &str = "default";
 const URL_BYTES_MAX: usize = 64 * 1024;
 
 /// Compiles a `Brand` document. Returns `None` for other kinds.
-pub(crate) fn compile(document: &Document, errors: &mut DocumentErrors) -> Option<Brand> {
+pub(crate) fn compile(document: &Document, taxonomy: &Taxonomy, errors: &mut DocumentErrors) -> Option<Brand> {
     let DocumentBody::Brand(body) = &document.body else { return None };
     let reporter = &mut reporter(document, errors);
     let field = |name| DocumentPath::root().field(name);
@@ -47,6 +49,12 @@ pub(crate) fn compile(document: &Document, errors: &mut DocumentErrors) -> Optio
     reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["typeface", "sender_address", "sender_name"]);
     if body.logo.as_ref().is_some_and(|url| url.starts_with("http://")) {
         reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["logo"]);
+    }
+    reporter.require_format(DataFormat::COMPANY_DEFAULTS, &DocumentPath::root(), &["track_new_emails"]);
+    if let Some(tracking) = &body.track_new_emails {
+        let path = field("track_new_emails").field("consent");
+        let known = taxonomy.purposes.keys().map(PurposeId::as_str);
+        reporter.check_document_reference(&path, DocumentKind::Purpose, tracking.consent.as_str(), known);
     }
     let [colour, background] = [("colour", &body.colour), ("background", &body.background)].map(|(name, written)| {
         let colour = written.as_deref().and_then(rgb);

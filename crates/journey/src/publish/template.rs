@@ -55,6 +55,12 @@ pub(crate) fn compile(
             }
         }
         check_tracking(body, &set.taxonomy, &mut reporter);
+        reporter.require_format(DataFormat::CARTS_AND_BROWSER_VIEWS, &root, &["view_in_browser"]);
+        if body.view_in_browser && !body.has_html() {
+            let message =
+                "only an HTML email can be viewed in a browser: add `blocks`, `html` or `mjml`, or remove this";
+            reporter.add(&root.field("view_in_browser"), message);
+        }
         blocks::check(body, &mut reporter);
         let declared =
             body.vars.iter().map(|(name, written)| (name.clone(), root.field("vars").field(name), written.clone()));
@@ -79,7 +85,8 @@ pub(crate) fn compile(
         let id = body.id.clone();
         let variables = Arc::new(variables);
         let tracking = body.track.clone();
-        templates.insert(id.clone(), Template { id, content, languages, variables, tracking });
+        let has_browser_view = body.view_in_browser;
+        templates.insert(id.clone(), Template { id, content, languages, variables, tracking, has_browser_view });
     }
     templates
 }
@@ -156,7 +163,7 @@ fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut D
 
     if !tracking.opens && !tracking.clicks {
         reporter.add(&path, "nothing is tracked: set `opens: true` or `clicks: true`, or remove `track`");
-    } else if body.html.is_none() && body.mjml.is_none() && body.blocks.is_none() {
+    } else if !body.has_html() {
         reporter.add(&path, "tracking needs an HTML email: add `html` or `mjml`, or remove `track`");
     }
 }

@@ -5,7 +5,7 @@ use baton_model::language::Language;
 
 use super::markdown::{self, escape_plain_text, literal};
 use super::{BlockOrigin, TemplateContent};
-use crate::document::block::{EmailBlock, ProductsBlock, products_variable};
+use crate::document::block::{CART_ITEMS_MAX, CartBlock, EmailBlock, ProductsBlock, products_variable};
 
 const SANS_SERIF: &str = "Helvetica, Arial, sans-serif";
 const SERIF: &str = "Georgia, serif";
@@ -36,8 +36,10 @@ impl<'b> EmailLayout<'b> {
             body_font = SANS_SERIF,
             heading_font = if brand.typeface == Typeface::Serif { SERIF } else { SANS_SERIF },
             accent = palette.accent,
+            button = palette.button,
+            on_button = palette.on_button,
             background = palette.background,
-            header = header(brand)
+            header = header(brand, &palette.background)
         );
         Self {
             brand,
@@ -82,8 +84,8 @@ impl<'b> EmailLayout<'b> {
         }
     }
 
-    /// Ends with the footer, and sets the bodies of `texts`.
-    pub(crate) fn finish(mut self, content: &mut TemplateContent) {
+    /// Ends with the footer, and sets the bodies of `content`.
+    pub(crate) fn finish(mut self, has_browser_view: bool, content: &mut TemplateContent) {
         self.set_shared_column(false);
         self.begin("blocks".to_owned());
         self.push("<mj-section background-color=\"#ffffff\" padding=\"8px\"></mj-section>\n", "");
@@ -99,6 +101,11 @@ impl<'b> EmailLayout<'b> {
         }
         for (label, url) in &self.brand.links {
             self.footer_link(*label, &literal(url));
+        }
+        if has_browser_view {
+            self.push("{% if message.view_url %}", "{% if message.view_url %}");
+            self.footer_link(Text::ViewInBrowser, "{{ message.view_url }}");
+            self.push("{% endif %}", "{% endif %}");
         }
         self.push("{% if unsubscribe_url %}", "{% if unsubscribe_url %}");
         self.footer_link(Text::FooterLink, "{{ unsubscribe_url }}");
@@ -130,6 +137,7 @@ impl<'b> EmailLayout<'b> {
             let mjml = format!("<mj-button align=\"center\"{href}>{}</mj-button>", escape_plain_text(label));
             components.push((mjml, format!("{label}: {link}")));
         }
+        components.extend(block.cart.as_ref().map(cart));
         if block.divider {
             let mjml = "<mj-divider border-width=\"1px\" border-color=\"#dddddd\" />";
             components.push((mjml.to_owned(), "---".to_owned()));
@@ -147,8 +155,8 @@ impl<'b> EmailLayout<'b> {
     }
 
     fn products(&mut self, index: usize, products: &ProductsBlock) {
-        let money = products.currency.as_ref().map(|code| format!(" | local_money: '{code}'")).unwrap_or_default();
-        let fill = |pattern: &str| pattern.replace("ITEMS", &products_variable(index)).replace(" MONEY", &money);
+        let fill =
+            |pattern| with_currency(pattern, products.currency.as_ref()).replace("ITEMS", &products_variable(index));
         self.push(&fill(include_str!("products.mjml")), &fill(include_str!("products.txt")));
     }
 
@@ -179,14 +187,37 @@ fn paragraph(text: &str) -> String {
     if text.trim().is_empty() { String::new() } else { format!("{}\n\n", text.trim()) }
 }
 
-/// Returns the brand's header. It omits a logo with a `data:` URL, which many email clients do not show.
-fn header(brand: &Brand) -> String {
+/// Returns the MJML and the plain text of a cart: a row for each item in the event's list, or else for the event itself.
+fn cart(block: &CartBlock) -> (String, String) {
+    let list = format!("cart['{}']", block.items);
+    let rows = |pattern| {
+        let row = with_currency(pattern, block.currency.as_ref());
+        format!(
+            "{{% assign cart = event.properties %}}\
+             {{% if {list} %}}{{% for item in {list} limit: {CART_ITEMS_MAX} %}}{row}{{% endfor %}}\
+             {{% elsif cart.name or cart.title %}}{{% assign item = cart %}}{row}{{% endif %}}"
+        )
+    };
+    let table = format!(
+        "<mj-text font-size=\"15px\"><table role=\"presentation\" width=\"100%\" cellpadding=\"6\">{}</table></mj-text>",
+        rows(include_str!("cart.mjml"))
+    );
+    (table, rows(include_str!("cart.txt")))
+}
+
+/// Replaces the word `MONEY` in a pattern by the filter that formats a price.
+fn with_currency(pattern: &str, currency: Option<&String>) -> String {
+    pattern.replace(" MONEY", &currency.map(|code| format!(" | local_money: '{code}'")).unwrap_or_default())
+}
+
+/// Returns the brand's logo, or else its name. Many email clients do not show a logo with a `data:` URL.
+fn header(brand: &Brand, background: &str) -> String {
     let name = escape_plain_text(&literal(brand.name.as_deref().unwrap_or_default()));
-    match brand.logo.as_ref().filter(|url| !url.starts_with("data:")) {
-        Some(url) => format!(
-            "<img src=\"{}\" alt=\"\" height=\"48\" style=\"height:48px;max-width:100%\" /><br />{name}",
-            escape_plain_text(&literal(url))
-        ),
-        None => name,
-    }
+    let Some(url) = brand.logo.as_ref().filter(|url| !url.starts_with("data:")) else { return name };
+    // A forced dark mode inverts colours but not images, so a dark logo stays visible on a gradient.
+    format!(
+        "<img src=\"{}\" alt=\"{name}\" height=\"48\" style=\"height:48px;max-width:100%;padding:6px;border-radius:6px;\
+         background-image:linear-gradient({background},{background})\" />",
+        escape_plain_text(&literal(url))
+    )
 }

@@ -27,7 +27,7 @@ pub(crate) fn convert(markdown: &str, link_colour: &str) -> Result<ConvertedMark
     let masked = MaskedText::new(markdown);
     let mut out = ConvertedMarkdown::default();
     // Mailchimp's merge tags must stay recognisable for their warning.
-    let source = masked.text.replace("*|", "\\*|").replace("|*", "|\\*");
+    let source = escape_multiplications(&masked.text).replace("*|", "\\*|").replace("|*", "|\\*");
     let mut list_depth = 0;
     let mut link = String::new();
     for (event, range) in Parser::new(&source).into_offset_iter() {
@@ -86,6 +86,19 @@ pub(crate) fn escape_plain_text(words: &str) -> String {
 /// The Liquid that prints a string as it is.
 pub(crate) fn literal(text: &str) -> String {
     text.replace('{', "{{ '{' }}")
+}
+
+/// Escapes each `*` between two digits, so that `2*50g or 3*100g` has no italics.
+fn escape_multiplications(markdown: &str) -> String {
+    let mut escaped = String::new();
+    for (index, piece) in markdown.split('*').enumerate() {
+        if index > 0 {
+            let is_digit = |sign: char| sign.is_ascii_digit();
+            escaped += if escaped.ends_with(is_digit) && piece.starts_with(is_digit) { "\\*" } else { "*" };
+        }
+        escaped += piece;
+    }
+    escaped
 }
 
 fn escape(text: &str) -> String {

@@ -1,9 +1,15 @@
-//! A brand's colours, darkened or lightened until text has a contrast of at least 4.5 (WCAG 2, level AA).
+//! A brand's colours, combined so that text has a contrast of at least 4.5 (WCAG 2, level AA).
 
 use super::{Brand, Rgb};
 
 const COLOUR_DEFAULT: Rgb = [0x1f, 0x5f, 0xbf];
 const BACKGROUND_DEFAULT: Rgb = [0xf4, 0xf5, 0xf7];
+
+/// The colour of headings and links if the brand's is too light for text. A darkened orange would be brown.
+const TEXT: Rgb = [0x26, 0x26, 0x2a];
+
+/// The maximum luminance behind white text. Black text is readable on anything lighter.
+const BEHIND_WHITE_MAX: f64 = 0.18;
 
 /// The minimum luminance of a light background.
 const BACKGROUND_MIN: f64 = 0.8;
@@ -16,7 +22,11 @@ const ON_DARK_MIN: f64 = 0.45;
 /// Colours in the notation of CSS.
 #[derive(Debug, Clone)]
 pub struct Palette {
-    /// For text on a light background, and behind white text.
+    /// The brand's exact colour, for buttons.
+    pub button: String,
+    /// For the label of a button.
+    pub on_button: &'static str,
+    /// For text on a light background.
     pub accent: String,
     /// For text in dark mode.
     pub accent_on_dark: String,
@@ -29,31 +39,25 @@ impl Brand {
     pub fn palette(&self) -> Palette {
         let colour = self.colour.unwrap_or(COLOUR_DEFAULT);
         Palette {
-            accent: adjust_until_readable(colour, darker, |luminance| luminance <= ON_LIGHT_MAX),
-            accent_on_dark: adjust_until_readable(colour, lighter, |luminance| luminance >= ON_DARK_MIN),
-            background: adjust_until_readable(self.background.unwrap_or(BACKGROUND_DEFAULT), lighter, |luminance| {
-                luminance >= BACKGROUND_MIN
-            }),
+            button: css(colour),
+            on_button: if luminance(colour) <= BEHIND_WHITE_MAX { "#ffffff" } else { "#000000" },
+            accent: css(if luminance(colour) <= ON_LIGHT_MAX { colour } else { TEXT }),
+            accent_on_dark: css(lightened(colour, ON_DARK_MIN)),
+            background: css(lightened(self.background.unwrap_or(BACKGROUND_DEFAULT), BACKGROUND_MIN)),
         }
     }
 }
 
-/// Applies `step` to each channel until the luminance is readable, and returns the CSS colour. The loop ends, because
-/// the steps lead to black or white.
-fn adjust_until_readable(mut colour: Rgb, step: fn(u8) -> u8, is_readable: fn(f64) -> bool) -> String {
-    while !is_readable(luminance(colour)) {
-        colour = colour.map(step);
+/// Lightens a colour until it has the luminance. The loop ends, because the steps lead to white.
+fn lightened(mut colour: Rgb, luminance_min: f64) -> Rgb {
+    while luminance(colour) < luminance_min {
+        colour = colour.map(|channel| channel.saturating_add(4));
     }
-    let [red, green, blue] = colour;
+    colour
+}
+
+fn css([red, green, blue]: Rgb) -> String {
     format!("#{red:02x}{green:02x}{blue:02x}")
-}
-
-fn darker(channel: u8) -> u8 {
-    channel - channel.div_ceil(32)
-}
-
-fn lighter(channel: u8) -> u8 {
-    channel.saturating_add(4)
 }
 
 /// Returns the relative luminance of an sRGB colour, from 0 to 1.

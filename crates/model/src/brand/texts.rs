@@ -122,6 +122,7 @@ texts! {
         "Se désabonner ou modifier vos préférences",
         "Darse de baja o cambiar tus preferencias"
     ]
+    ViewInBrowser "view_in_browser" ["View in browser", "Im Browser ansehen", "Voir dans le navigateur", "Ver en el navegador"]
     EmailAddress "email_address" ["Email address", "E-Mail-Adresse", "Adresse e-mail", "Correo electrónico"]
     FirstName "first_name" ["First name", "Vorname", "Prénom", "Nombre"]
     SignUp "sign_up" ["Subscribe", "Abonnieren", "S’abonner", "Suscribirse"]
@@ -205,6 +206,12 @@ texts! {
         "Diese Umfrage ist beendet.",
         "Cette enquête est terminée.",
         "Esta encuesta ha terminado."
+    ]
+    EmailGone "email_gone" [
+        "This email is no longer available online.",
+        "Diese E-Mail ist online nicht mehr verfügbar.",
+        "Cet e-mail n’est plus disponible en ligne.",
+        "Este correo ya no está disponible en línea."
     ]
     Expired "expired" [
         "This link has expired",

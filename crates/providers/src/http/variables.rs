@@ -58,6 +58,7 @@ pub(super) fn for_delivery(
         (RenderedMessage::Email(email), ChannelKind::Email) => all.add_email(email, account)?,
         (RenderedMessage::Note(note), kind) if kind != ChannelKind::Email => {
             all.add_short_message(note, &account.recipe, delivery.device.as_ref())?;
+            all.value("is_test_send", delivery.journey.is_none().into());
         }
         _ => {
             return Err(permanent_failure(format!(

@@ -1,4 +1,4 @@
-{kind: Brand, id: default, name: Kettle & Leaf}
+{kind: Brand, id: default, name: Kettle & Leaf, track_new_emails: {clicks: true, consent: marketing}}
 ---
 {kind: Purpose, id: marketing, legal_basis: consent}
 ---
@@ -22,6 +22,7 @@ kind: Template
 id: news
 subject: New teas
 utm: {source: newsletter}
+view_in_browser: true
 blocks:
   - text: '{{ message.journey }}: new teas for {{ customer.id }}'
   - {button: Taste them, link: 'https://shop.example/teas?message={{ message.id }}'}

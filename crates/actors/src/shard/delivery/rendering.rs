@@ -31,7 +31,9 @@ pub fn render_request(
     if let Ok(Some(definitions)) = library.load(permit.version) {
         message.extend(definitions.locale_fields(&permit.zone));
         if let Some(journey) = definitions.journeys.get(&permit.journey) {
-            message.extend(journey.message_fields(&permit.step, form_link));
+            let has_view = kind == Some(ChannelKind::Email)
+                && definitions.templates.get(&permit.template).is_some_and(|template| template.has_browser_view);
+            message.extend(journey.message_fields(&permit.step, has_view, form_link));
         }
     }
     let mut customer_fields = permit.customer;

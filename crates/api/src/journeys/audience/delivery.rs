@@ -8,6 +8,7 @@ use std::sync::Arc;
 use baton_control::definitions::template_source;
 use baton_customer::{AttemptOutcome, CustomerForecast, DeliveryPermit, PredictedOutcome};
 use baton_delivery::links::MessageLinks;
+use baton_governance::destination;
 use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
@@ -27,7 +28,7 @@ use baton_worker::customers::EnvironmentSnapshot;
 use futures::future::join_all;
 
 use super::budget::BudgetDemand;
-use super::{AudiencePage, CHARGES, HELD, KEPT_OUT, MISSING, NOT_SENT, SENT};
+use super::{AudiencePage, CHARGES, HELD, KEPT_OUT, MISSING, NOT_SENT, SENT, ZONES};
 use crate::journeys::JourneyService;
 use crate::{blocking, page_budget};
 
@@ -175,6 +176,10 @@ impl SimulatedSender {
         for name in missing {
             self.page.add(MISSING, name, forecast.customer().id());
         }
+        if [SENT, HELD].contains(&field) {
+            let zone = forecast.customer().own_zone().map(baton_model::time::zone_name).unwrap_or_default();
+            self.page.counts[ZONES].entry(zone.into_owned()).or_default().add(1, 0.0, []);
+        }
         self.page.add(field, reason, forecast.customer().id());
         None
     }
@@ -223,7 +228,11 @@ impl SimulatedSender {
         if let Some(charge) = attempt.charge.as_ref().filter(|_| !forecast.is_at_other_message()) {
             let extra_parts = match rendered {
                 Some(RenderedMessage::Note(note)) if channel.kind == ChannelKind::Sms && channel.is_cost_per_part => {
-                    baton_model::sms::parts(&note.body).saturating_sub(1)
+                    let country = self.snapshot.settings.default_country.as_deref();
+                    let to = destination::from_address(channel.kind, &note.to, &attempt.country_traits, country);
+                    let address = to.as_ref().map(|to| &to.address);
+                    let text = self.links.with_real_lengths(&note.body, customer.id(), attempt.topic.as_ref(), address);
+                    baton_model::sms::parts(&text).saturating_sub(1)
                 }
                 _ => 0,
             };

@@ -12,7 +12,9 @@ use futures::future::try_join_all;
 use serde_json::{Value, json};
 use tonic::{Request, Response, Status};
 
-use super::{AudienceTotals, TokenCounts, add_counts, for_token, from_token, list_name, parse, response};
+use super::{
+    AudienceTotals, TokenCounts, ZONES, add_counts, bound_zones, for_token, from_token, list_name, parse, response,
+};
 use crate::journeys::JourneyService;
 
 /// Limited because the page token has a customer id for each shard in progress.
@@ -54,12 +56,14 @@ impl JourneyService {
                 page.missing_values,
                 page.charges,
                 page.duplicate_addresses,
+                page.time_zones,
             ]) {
                 add_counts(counts, more);
             }
             let next = pb::GetAudienceRequest { page_token: page.next_page_token, ..request.clone() };
             open.extend(read_token(&next, topology)?.0.into_iter().filter(|(_, progress)| !progress.is_null()));
         }
+        bound_zones(&mut all[ZONES]);
         let mut searched_shards = first;
         if open.is_empty() {
             searched_shards = shard_count.min(first + SHARDS_AT_ONCE);

@@ -9,6 +9,7 @@ reentry: {on_duplicate_key: restart}
 exit:
   - {event: Order Completed}
 goal: {event: Order Completed, within: 3d}
+running: {policy: follow}
 steps:
   - {id: wait, delay: {for: 4h}}
   - id: reminder
@@ -19,9 +20,9 @@ steps:
 kind: Template
 id: new
 subject: Your cart is waiting
-text: |
-  Hello {{ customer.first_name | default: "there" }},
+blocks:
+  - text: |
+      Hello {{ customer.first_name | default: "there" }},
 
-  We have kept your cart for you.
-
-  {% if unsubscribe_url %}Unsubscribe: {{ unsubscribe_url }}{% endif %}
+      We have kept your cart for you.
+  - cart: {}

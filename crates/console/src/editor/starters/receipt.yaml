@@ -13,7 +13,9 @@ steps:
 kind: Template
 id: new
 subject: Your order {{ event.properties.order_id }}
-text: |
-  Hello {{ customer.first_name | default: "there" }},
+blocks:
+  - text: |
+      Hello {{ customer.first_name | default: "there" }},
 
-  Thank you for your order.
+      Thank you for your order.
+  - cart: {}

@@ -6,6 +6,7 @@ purpose: ""
 entry:
   segment: {enters: ""}
 reentry: {policy: never}
+running: {policy: follow}
 steps:
   - id: hello
     message:
@@ -15,9 +16,8 @@ steps:
 kind: Template
 id: new
 subject: Welcome
-text: |
-  Hello {{ customer.first_name | default: "there" }},
+blocks:
+  - text: |
+      Hello {{ customer.first_name | default: "there" }},
 
-  Thank you for joining us.
-
-  {% if unsubscribe_url %}Unsubscribe: {{ unsubscribe_url }}{% endif %}
+      Thank you for joining us.

@@ -7,6 +7,7 @@ entry:
   event: Order Completed
 # Each order starts the wait again.
 reentry: {on_duplicate_key: restart}
+running: {policy: follow}
 steps:
   - {id: wait, delay: {for: 60d}}
   - {id: morning, delay: {until: {local_time: "10:00"}}}
@@ -18,9 +19,8 @@ steps:
 kind: Template
 id: new
 subject: It has been a while
-text: |
-  Hello {{ customer.first_name | default: "there" }},
+blocks:
+  - text: |
+      Hello {{ customer.first_name | default: "there" }},
 
-  Much is new since your last order.
-
-  {% if unsubscribe_url %}Unsubscribe: {{ unsubscribe_url }}{% endif %}
+      Much is new since your last order.

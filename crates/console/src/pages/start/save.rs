@@ -9,6 +9,7 @@ use baton_wire::proposal::new_file;
 use serde_json::json;
 use tonic::{Code, Status};
 
+use super::defaults;
 use crate::api::{ConsoleApi, with_timeout};
 use crate::editor::starters::{SUBSCRIBERS, blank};
 use crate::error::ConsoleError;
@@ -18,19 +19,23 @@ use crate::visitor::ConsoleVisitor;
 
 pub(super) const TOPIC: &str = "newsletter";
 pub(super) const CHANNEL: &str = "email";
-const PURPOSE: &str = "marketing";
+pub(super) const PURPOSE: &str = "marketing";
 
 pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(), ConsoleError> {
     let api = &visitor.api;
     let (kind, id, fields): (_, _, &[_]) = match form.get("step") {
         "list" => ("Topic", TOPIC, &["name", "description"]),
         "sender" => ("Brand", "default", &["sender_name", "sender_address"]),
+        "defaults" => ("Brand", "default", &[]),
         _ => ("Brand", "default", &["name", "logo", "colour", "background", "typeface", "address"]),
     };
     let mut text = match published(api, kind, id).await? {
         Some(text) => text,
         None if kind == "Topic" => edit::set(blank(kind), &DocumentPath::root().field("channels"), &json!([CHANNEL]))?,
-        None => edit::set(blank(kind), &DocumentPath::root().field("name"), &form.get("sender_name").into())?,
+        None => {
+            let name = [form.get("sender_name"), form.get("company")].concat();
+            edit::set(blank(kind), &DocumentPath::root().field("name"), &name.into())?
+        }
     };
     for field in fields {
         let path = DocumentPath::root().field(field);
@@ -41,10 +46,18 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(),
         }
     }
     let is_first_list = kind == "Topic" && api.ids("Topic").await?.is_empty();
-    let mut files = vec![file(kind, id, text)];
-    if kind == "Topic" {
+    let mut files = Vec::new();
+    if form.get("step") == "defaults" {
+        text = defaults::with_tracking(&text, form)?;
+        files.extend(defaults::revenue_document(form)?.map(|text| file("Revenue", "default", text)));
+        if api.ids("Purpose").await?.is_empty() {
+            files.push(file("Purpose", PURPOSE, blank("Purpose").to_owned()));
+        }
+        defaults::save_zone(visitor, form).await?;
+    } else if kind == "Topic" {
         files.extend(missing_list_documents(api).await?);
     }
+    files.push(file(kind, id, text));
     let request = pb::ApplyRequest {
         files,
         by: visitor.name.clone(),

@@ -84,6 +84,11 @@ pub(in crate::verbs) fn text(audience: &pb::Audience) -> String {
             counted(sample.customers, "customer")
         ));
     }
+    if !audience.time_zones.is_empty() {
+        let name = |zone: &pb::Count| if zone.name.is_empty() { "unknown".to_owned() } else { zone.name.clone() };
+        let zones: Vec<_> = audience.time_zones.iter().map(|zone| format!("{} {}", name(zone), zone.count)).collect();
+        lines.push(format!("time zones of the recipients: {}", zones.join(", ")));
+    }
     for pb::Count { name, count, customer_ids, .. } in &audience.missing_values {
         let examples =
             if customer_ids.is_empty() { String::new() } else { format!(", such as {}", customer_ids.join(", ")) };

@@ -391,8 +391,8 @@ fn topic(
             cx.error(
                 at,
                 format!(
-                    "topic `{}` does not allow channel `{id}`: use one of the topic's channels, or add this one to its \
-                     `channels`",
+                    "topic `{}` does not allow channel `{id}`: use one of the topic's channels, or a separate topic and \
+                     purpose, because customers have not agreed to this channel",
                     topic.id
                 ),
             );

@@ -1,0 +1,7 @@
+kind: Journey
+id: new
+category: marketing
+entry:
+  event: ""
+running: {policy: follow}
+steps: []
