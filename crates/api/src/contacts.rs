@@ -97,6 +97,9 @@ impl ContactService {
         if request.add_tags {
             self.0.system.check_format(DataFormat::SUBSCRIBERS)?;
         }
+        if request.contacts.iter().any(|contact| contact.create_only) {
+            self.0.system.check_format(DataFormat::CONTACT_EDITS)?;
+        }
 
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut matches = Vec::new();

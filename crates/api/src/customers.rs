@@ -3,6 +3,7 @@
 
 pub mod addresses;
 mod contact;
+mod edit;
 mod erasing;
 pub(crate) mod erasures;
 mod expiry;

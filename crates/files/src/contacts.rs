@@ -12,6 +12,7 @@ mod import;
 mod permission;
 mod report;
 mod row;
+mod single;
 mod suggestion;
 mod vendor;
 
@@ -20,6 +21,7 @@ pub use file::{ColumnQuestion, ContactColumn, ContactFile, ContactSettings};
 pub use import::{ContactImport, ImportLimits};
 pub use permission::PermissionHint;
 pub use report::{ContactImportReport, RowOutcome, SkippedRows, SourceRow};
+pub use single::NewContact;
 
 pub use crate::columns::RowCells;
 

@@ -214,6 +214,8 @@ impl DataFormat {
     pub const COMPANY_DEFAULTS: Self = Self(10);
     /// An email can list the items of a cart, and can link to a copy of itself for browsers.
     pub const CARTS_AND_BROWSER_VIEWS: Self = Self(10);
+    /// Contacts can be added and edited one at a time, an event can add and remove tags, and a search has more filters.
+    pub const CONTACT_EDITS: Self = Self(10);
 }
 
 impl fmt::Display for DataFormat {

@@ -62,6 +62,7 @@ pub mod span;
 pub mod suppression;
 pub mod survey;
 pub mod sync;
+pub mod tags;
 pub mod taxonomy;
 pub mod text_id;
 pub mod time;

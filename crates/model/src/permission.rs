@@ -5,11 +5,13 @@
 //! [suppression list](crate::suppression) has those of an address. The profile lists its former addresses, so their
 //! opt-outs follow the person without being copied.
 
+mod email_status;
 mod statement;
 mod suppressions;
 
 use jiff::Timestamp;
 
+pub use self::email_status::{EmailState, EmailStatus};
 pub use self::statement::{Preference, PreferenceStatement, StatementBasis};
 pub use self::suppressions::RecipientSuppressions;
 use crate::decision::CheckRecord;

@@ -3,16 +3,38 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use baton_model::permission::StatementBasis;
+use baton_model::customer_set::{GROUP_TRAIT, LISTS_TRAIT};
+use baton_model::permission::{EmailStatus, StatementBasis};
 use baton_model::profile::{Consent, FormerAddress, Profile, SendingPause, StatedFact, Subscription, SupportTicket};
 use baton_model::small_map::SmallMap;
 use baton_model::suppression::SUPPRESSIBLE_KINDS;
+use baton_model::tags::TAGS_TRAIT;
 use baton_model::text_id::{TicketId, TopicId};
 use baton_model::time;
 use baton_model::value::Value;
 
 use crate::pb::v1 as pb;
 use crate::{fields, instant};
+
+/// The traits that a `ProfileEdit` refuses because they decide who gets a message, each with what to do instead.
+pub const UNEDITABLE_TRAITS: [(&str, &str); 6] = [
+    ("email", "correct the email address instead"),
+    ("phone", "correct the phone number instead"),
+    ("email_verified", "only the service that verifies addresses can state it, in an `identify` event"),
+    (TAGS_TRAIT, "add or remove tags instead"),
+    (LISTS_TRAIT, "change it with an `identify` event or a `list` step"),
+    (GROUP_TRAIT, "change it with a `group` event"),
+];
+
+/// Converts a customer's email status.
+pub fn email_status_to_pb(EmailStatus { state, origin }: EmailStatus) -> pb::EmailStatus {
+    let (time, source) = origin.unzip();
+    pb::EmailStatus {
+        state: state.name().to_owned(),
+        time: time.map(instant::to_pb),
+        source: source.unwrap_or_default(),
+    }
+}
 
 /// Returns a `Customer` message in which only the profile's fields are set.
 pub fn to_pb(profile: &Profile) -> pb::Customer {

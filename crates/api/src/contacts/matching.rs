@@ -121,7 +121,7 @@ impl ContactService {
         if contact.matched_by_address {
             match Box::pin(self.0.resolve(holders)).await? {
                 None => contact.customer_id.clone_from(&parsed.text),
-                Some(owner) if !owner.is_shared => contact.customer_id = owner.id.to_string(),
+                Some(owner) if !owner.is_shared || contact.create_only => contact.customer_id = owner.id.to_string(),
                 Some(owner) => {
                     *result = skipped(format!(
                         "`{}` and other customers share this address: merge them, or give the row an id",

@@ -23,6 +23,7 @@ pub(super) struct ParsedContact {
     pub(super) canonical: CanonicalAddress,
     /// The address as a new customer gets it.
     pub(super) text: String,
+    pub(super) is_create_only: bool,
     pub(super) has_declined: bool,
     pub(super) declined_channels: Vec<ChannelKind>,
     /// The contact's phone number on each of those channels.
@@ -73,6 +74,7 @@ impl ParsedContact {
             address,
             canonical,
             text,
+            is_create_only: contact.create_only,
             has_declined: contact.declined,
             declined_numbers: declined_channels.iter().copied().filter_map(number_on).collect(),
             declined_channels,

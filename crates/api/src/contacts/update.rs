@@ -15,6 +15,7 @@ use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::suppression::ImportId;
+use baton_model::tags::{TAGS_TRAIT, TagChanges, tags};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_model::time::to_millis;
@@ -32,8 +33,6 @@ use jiff::Timestamp;
 
 use super::request::{ParsedContact, parse_consent, traits_of};
 use super::{ContactService, skipped};
-
-const TAGS: &str = "tags";
 
 /// What a shard stores under a customer id.
 enum StoredCustomer {
@@ -60,6 +59,8 @@ struct ContactUpdate {
     profile: Profile,
     /// The traits that have changed.
     traits: Fields,
+    /// The tags that a known customer gets in addition to theirs, which a colleague may be changing meanwhile.
+    tag_changes: TagChanges,
 }
 
 impl ContactService {
@@ -90,7 +91,10 @@ impl ContactService {
                     opt_outs.extend(self.opt_outs_of_number(&profile, &contact, request));
                     let old_tags = tags(&profile.traits).to_vec();
                     match self.apply_traits(&mut profile, &contact, row, request.add_tags) {
+                        _ if exists && contact.is_create_only => results[index].set_change(ContactChange::Unchanged),
                         Ok(traits) => {
+                            let added = tags(&traits).iter().filter(|tag| !old_tags.contains(tag));
+                            let add = added.filter(|_| exists && request.add_tags).cloned().collect();
                             results[index].tags_removed =
                                 old_tags.iter().map(|tag| u32::from(!tags(&profile.traits).contains(tag))).sum();
                             updates.push(ContactUpdate {
@@ -102,6 +106,7 @@ impl ContactService {
                                 is_matched_by_address: row.matched_by_address,
                                 profile: *profile,
                                 traits,
+                                tag_changes: TagChanges { add, remove: Vec::new() },
                             });
                         }
                         Err(_) if !own.is_empty() => results[index].set_change(ContactChange::Unchanged),
@@ -219,10 +224,9 @@ impl ContactService {
         let kind = contact.address.kind();
         let mut traits = traits_of(row)?;
         traits.insert(kind.name().to_owned(), contact.text.as_str().into());
-        let added = tags(&traits).iter().filter(|tag| adds_tags && !tags(&profile.traits).contains(tag));
-        let all_tags = Value::List(tags(&profile.traits).iter().chain(added).cloned().collect());
-        if adds_tags && traits.contains_key(TAGS) {
-            traits.insert(TAGS.to_owned(), all_tags);
+        if adds_tags && traits.contains_key(TAGS_TRAIT) {
+            let changes = TagChanges { add: tags(&traits).to_vec(), remove: Vec::new() };
+            traits.insert(TAGS_TRAIT.to_owned(), changes.apply(&profile.traits));
         }
         let is_address = |name: &str| {
             AddressKind::ALL
@@ -233,8 +237,8 @@ impl ContactService {
             *value != Value::Null && profile.traits.get(name) != Some(value) && !is_address(name)
         });
         profile.update_traits(&traits, contact.update_time.map_or(now, |time| to_millis(time).min(now)));
-        if adds_tags && traits.get(TAGS).is_some_and(|all| profile.traits.get(TAGS) != Some(all)) {
-            profile.update_traits(traits.iter().filter(|(name, _)| *name == TAGS), now);
+        if adds_tags && traits.get(TAGS_TRAIT).is_some_and(|all| profile.traits.get(TAGS_TRAIT) != Some(all)) {
+            profile.update_traits(traits.iter().filter(|(name, _)| *name == TAGS_TRAIT), now);
         }
         traits.retain(|name, value| profile.traits.get(name) == Some(value));
 
@@ -317,7 +321,11 @@ impl ContactUpdate {
         if !self.is_matched_by_address {
             None
         } else if !has_returned && listed.own.iter().any(|record| record.is_erased) {
-            Some("a customer with this address was erased: if they have returned, give the row their id")
+            Some(if self.contact.is_create_only {
+                "a customer with this address was erased: if they want to return, they can sign up again"
+            } else {
+                "a customer with this address was erased: if they have returned, give the row their id"
+            })
         } else {
             (!self.exists && !self.customer.may_be_provisional())
                 .then_some("the phone number has no country code: add it, or a column with the country")
@@ -336,11 +344,15 @@ impl ContactUpdate {
             context = context.with(MATCHED_BY, if self.is_matched_by_address { "address" } else { "id" }.into());
         }
         let timestamp = self.contact.update_time;
-        let are_tags_newer = timestamp.is_some() && timestamp < self.profile.trait_time(TAGS);
-        let tags = are_tags_newer.then(|| self.traits.remove(TAGS)).flatten().map(|tags| Event {
-            traits: Fields::from_iter([(TAGS.to_owned(), tags)]),
-            ..historical_identify(ImportedConsent::default().to_context())
-        });
+        let are_tags_newer = timestamp.is_some() && timestamp < self.profile.trait_time(TAGS_TRAIT);
+        let mut tags = None;
+        if are_tags_newer && let Some(all) = self.traits.remove(TAGS_TRAIT) {
+            let context = self.tag_changes.add_to_context(ImportedConsent::default().to_context());
+            let traits = Fields::from_iter([(TAGS_TRAIT.to_owned(), all)]);
+            tags = Some(Event { traits, ..historical_identify(context) });
+        } else {
+            context = self.tag_changes.add_to_context(context);
+        }
         let client_timestamp = timestamp.map(|time| time.to_string());
         let event = Event { client_timestamp, timestamp, traits: self.traits, ..historical_identify(context) };
         std::iter::once(event).chain(tags).map(move |event| IngestEvent { customer: self.customer.clone(), event })
@@ -360,14 +372,6 @@ pub(super) fn historical_identify(context: EncodedFields) -> Event {
         properties: EncodedFields::default(),
         context,
         traits: Fields::new(),
-    }
-}
-
-fn tags(traits: &Fields) -> &[Value] {
-    match traits.get(TAGS) {
-        Some(Value::List(tags)) => tags,
-        None | Some(Value::Null) => &[],
-        Some(single) => std::slice::from_ref(single),
     }
 }
 

@@ -29,6 +29,11 @@ impl CustomerService {
         customer: CustomerId,
         by: &AuditActor,
     ) -> Result<pb::UpdateContactResponse, RpcError> {
+        check_request_id(&request.request_id)?;
+        if let Some(Change::Edit(edit)) = &request.change {
+            Box::pin(self.edit_profile(&request, edit, &customer, by)).await?;
+            return Ok(pb::UpdateContactResponse {});
+        }
         let (verb, event) = parse(&request, &by.owner()?, &self.definitions.newest().current().taxonomy)?;
 
         let known = self.customers.customer(&customer).await?;
@@ -80,15 +85,15 @@ impl CustomerService {
     }
 }
 
+fn check_request_id(id: &str) -> Result<(), RequestError> {
+    if (1..=REQUEST_ID_BYTES_MAX).contains(&id.len()) {
+        return Ok(());
+    }
+    Err(invalid_field("request_id", format!("expected a unique string of 1 to {REQUEST_ID_BYTES_MAX} bytes")))
+}
+
 /// The verb for the audit log, and the event.
 fn parse(request: &pb::UpdateContactRequest, by: &Owner, taxonomy: &Taxonomy) -> Result<(String, Event), RequestError> {
-    let pb::UpdateContactRequest { customer_id, reason, request_id, change, .. } = request;
-    if !(1..=REQUEST_ID_BYTES_MAX).contains(&request_id.len()) {
-        return Err(invalid_field(
-            "request_id",
-            format!("expected a unique string of 1 to {REQUEST_ID_BYTES_MAX} bytes"),
-        ));
-    }
     let identify = |name: &str, value: &str| {
         let traits_json = json!({name: value.trim()}).to_string();
         (
@@ -102,7 +107,7 @@ fn parse(request: &pb::UpdateContactRequest, by: &Owner, taxonomy: &Taxonomy) ->
         properties_json: json!({field: id, "status": status, "source": by.as_str()}).to_string(),
         ..Default::default()
     };
-    let (verb, event) = match change {
+    let (verb, event) = match &request.change {
         Some(Change::Email(email)) if !email.contains('<') && baton_templates::mailbox(email.trim()).is_ok() => {
             identify("email", email)
         }
@@ -121,15 +126,30 @@ fn parse(request: &pb::UpdateContactRequest, by: &Owner, taxonomy: &Taxonomy) ->
             (format!("withdraw {purpose}"), track("Consent Changed", "purpose", purpose, "denied"))
         }
         Some(Change::Withdraw(_)) => return Err(invalid_field("withdraw", "expected the id of a published purpose")),
-        None => return Err(invalid_field("change", "is required: set `email`, `phone`, `unsubscribe` or `withdraw`")),
+        Some(Change::Edit(_)) | None => {
+            let advice = "is required: set `email`, `phone`, `edit`, `unsubscribe` or `withdraw`";
+            return Err(invalid_field("change", advice));
+        }
     };
+    let event = support_event(request, &verb, by, event)?;
+    Ok((verb, event))
+}
+
+/// Completes the event of a request. Its id derives from the request's, so that a repetition is a duplicate.
+pub(super) fn support_event(
+    request: &pb::UpdateContactRequest,
+    verb: &str,
+    by: &Owner,
+    event: pb::Event,
+) -> Result<Event, RequestError> {
+    let pb::UpdateContactRequest { customer_id, reason, request_id, .. } = request;
     let event = pb::Event {
         customer_id: customer_id.clone(),
         message_id: format!("{verb}:{request_id}"),
         context_json: json!({SUPPORT: {"by": by.as_str(), "reason": reason}}).to_string(),
         ..event
     };
-    Ok((verb, CustomerEvent::try_from(event).map_err(|error| invalid_field("change", error))?.event))
+    Ok(CustomerEvent::try_from(event).map_err(|error| invalid_field("change", error))?.event)
 }
 
 fn is_phone(text: &str) -> bool {

@@ -44,6 +44,8 @@ impl CustomerService {
         if request.overview {
             let environment = snapshot.environment();
             response.name = customer.sections().profile.name();
+            let status = self.email_statuses(&[person]).await.unwrap_or_default().pop();
+            response.email_status = status.map(profile::email_status_to_pb);
             response.time = Some(instant::to_pb(snapshot.at));
             response.zone = zone_name(&customer.explain_zone(None, &environment)).into_owned();
             response.caps = customer.explain_caps(&environment).into_iter().map(cap_use).collect();

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use baton_journey::step::call::CALL_CHANNEL;
-use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, EmailStatus, may_contact};
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
@@ -36,6 +36,19 @@ impl CustomerService {
                 .push(permission(ContactTarget { channel, person: Some(people[*index]), suppressions }, taxonomy));
         }
         Ok(all)
+    }
+
+    /// Returns the email status of each customer.
+    pub(super) async fn email_statuses(
+        &self,
+        people: &[CustomerRecipient<'_>],
+    ) -> Result<Vec<EmailStatus>, ClusterError> {
+        let email = Channel::placeholder(ChannelKind::Email);
+        let addresses = people.iter().map(|person| self.list.addresses_of(&email, person.profile)).collect();
+        let listed = self.list.listed(addresses).await?;
+        let library = self.definitions.newest();
+        let taxonomy = &library.current().taxonomy;
+        Ok(people.iter().zip(&listed).map(|(person, listed)| EmailStatus::of(*person, listed, taxonomy)).collect())
     }
 }
 

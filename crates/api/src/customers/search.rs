@@ -1,6 +1,7 @@
 //! Searches all customers. Each call scans part of one shard, so it responds quickly however many customers there are.
 //! The page token has the shard to continue in, the number of customers scanned, and the last customer.
 
+mod filter;
 mod text;
 
 use std::cmp::Reverse;
@@ -9,7 +10,10 @@ use std::sync::Arc;
 use baton_control::system::topology::Topology;
 use baton_customer::{Customer, SectionSet};
 use baton_model::ids::{DefinitionsVersion, SendId};
+use baton_model::permission::{CustomerRecipient, EmailState};
 use baton_model::printable::one_line;
+use baton_model::profile::Profile;
+use baton_model::tags::{tag_text, tags};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
@@ -20,10 +24,12 @@ use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, GaugeCoverage, ScanDetail, gauge_coverage};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use baton_wire::profile::email_status_to_pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tonic::{Request, Response, Status};
 
+use self::filter::ContactFilter;
 use self::text::{folded, in_events, plain};
 use super::CustomerService;
 use super::overview::parking_to_pb;
@@ -39,6 +45,13 @@ const SENDS_MAX: usize = 100;
 
 /// Names and traits in results are cut to this length.
 const CHARS_MAX: usize = 200;
+
+/// The most tags that are returned for one customer.
+const TAGS_MAX: usize = 100;
+
+/// Statuses are read after the scan. A search by status therefore collects up to this many profiles for one page, and
+/// the next page continues after them.
+const CANDIDATES_MAX: usize = 1_000;
 
 /// The conditions and the cursor of a search. A customer must match all conditions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -57,6 +70,7 @@ struct SearchQuery {
     parked: bool,
     /// The customer must have a message that matches the filter, and the id if there is one.
     messages: Option<(MessageFilter, Option<SendId>)>,
+    contact: ContactFilter,
     cursor: ScanCursor,
     /// The page ends at this many customers or messages.
     limit: usize,
@@ -66,10 +80,20 @@ struct SearchQuery {
 #[derive(Default)]
 struct SearchPage {
     found: Vec<pb::FoundCustomer>,
+    /// The customers of `found`, unless the search is for messages.
+    candidates: Vec<Candidate>,
     /// The number of customers scanned.
     searched: u64,
     /// The last customer scanned, or `None` at the end of the shard.
     after: Option<CustomerId>,
+}
+
+/// A customer who matches a search, apart from their email status.
+struct Candidate {
+    id: CustomerId,
+    profile: Profile,
+    /// The number of customers scanned, up to and including this one.
+    searched: u64,
 }
 
 impl CustomerService {
@@ -80,11 +104,15 @@ impl CustomerService {
         let topology = self.system.topology();
         let shard_count = topology.initial_shard_count();
         let list = list_name(request.get_ref());
-        let (search, before) = parse(request.get_ref(), &list, &topology).map_err(RpcError::from)?;
+        let contact = self.contact_filter(request.get_ref())?;
+        let (search, before) = parse(request.get_ref(), contact, &list, &topology).map_err(RpcError::from)?;
         let cursor = search.cursor.clone();
         let shard = cursor.shard;
         let here = |_| async move {
-            let SearchPage { found, searched, after } = self.search_shard(search).await?;
+            let wanted = search.contact.state;
+            let limit = search.limit;
+            let page = self.search_shard(search).await?;
+            let SearchPage { found, searched, after, .. } = self.add_statuses(page, wanted, limit).await?;
             let searched_count = before.saturating_add(searched);
             let (searched_shards, progress) = cursor.advance(after);
             let cursor = if progress.is_array() {
@@ -124,22 +152,31 @@ impl CustomerService {
             if search.messages.is_some() {
                 sections = sections.with(SectionSet::LEDGER);
             }
+            if search.contact.segment.is_some() {
+                sections = sections.with(SectionSet::SEGMENTS);
+            }
+            let limit = if search.contact.state.is_some() { CANDIDATES_MAX } else { search.limit };
             let mut scan = scan.reading(sections).with_budget(page_budget(clock));
             let mut page = SearchPage::default();
             let mut hits = Vec::new();
             let mut count = 0;
             for customer in &mut scan {
                 let customer = customer?;
+                page.searched += 1;
                 let mut failure = None;
                 let match_events =
                     || in_events(records, customer.id(), &search.text).map_err(|error| failure = Some(error)).ok()?;
                 if let Some((found, sends)) = match_customer(&customer, &search, version, match_events) {
                     count += sends.len().max(1);
                     hits.push((customer.id().clone(), found, sends));
+                    page.candidates.extend(search.messages.is_none().then(|| Candidate {
+                        id: customer.id().clone(),
+                        profile: Profile::clone(customer.sections().profile),
+                        searched: page.searched,
+                    }));
                 }
                 failure.map_or(Ok(()), Err)?;
-                page.searched += 1;
-                if count >= search.limit && !search.newest {
+                if count >= limit && !search.newest {
                     break;
                 }
             }
@@ -158,23 +195,63 @@ impl CustomerService {
         };
         served.scan(read_page).await
     }
+
+    /// Gives the customers of a page their email status, and keeps the first `limit` who have the wanted one.
+    async fn add_statuses(
+        &self,
+        mut page: SearchPage,
+        wanted: Option<EmailState>,
+        limit: usize,
+    ) -> Result<SearchPage, RpcError> {
+        let candidates = std::mem::take(&mut page.candidates);
+        let people: Vec<_> =
+            candidates.iter().map(|it| CustomerRecipient { id: &it.id, profile: &it.profile }).collect();
+        let statuses = match self.email_statuses(&people).await {
+            Ok(statuses) if !statuses.is_empty() => statuses,
+            Err(error) if wanted.is_some() => return Err(error.into()),
+            _ => return Ok(page),
+        };
+        for ((found, status), candidate) in std::mem::take(&mut page.found).into_iter().zip(statuses).zip(candidates) {
+            if wanted.is_none_or(|wanted| wanted == status.state) {
+                page.found.push(pb::FoundCustomer { email_status: Some(email_status_to_pb(status)), ..found });
+            }
+            if page.found.len() == limit && candidate.searched < page.searched {
+                return Ok(SearchPage { searched: candidate.searched, after: Some(candidate.id), ..page });
+            }
+        }
+        Ok(page)
+    }
 }
 
 /// Returns the scope of page tokens. It includes the filters, so a token is not valid for another search.
 fn list_name(request: &pb::SearchCustomersRequest) -> String {
-    let pb::SearchCustomersRequest { text, trait_name, parked, messages, .. } = request;
+    let pb::SearchCustomersRequest { text, trait_name, parked, messages, email_status, segment, tag, .. } = request;
     let pb::MessageSearch { journey, channel, state, id, .. } = messages.clone().unwrap_or_default();
-    format!("search {text}\0{trait_name}\0{parked}\0{}\0{journey}\0{channel}\0{state}\0{id}", messages.is_some())
+    let has_messages = messages.is_some();
+    // Without these filters, the scope is the same as on nodes of earlier releases.
+    let contact = format!("\0{email_status}\0{segment}\0{tag}");
+    let contact = contact.trim_end_matches('\0');
+    format!("search {text}\0{trait_name}\0{parked}\0{has_messages}\0{journey}\0{channel}\0{state}\0{id}{contact}")
 }
 
 /// Parses a request. Also returns the number of customers that earlier pages scanned.
 fn parse(
     request: &pb::SearchCustomersRequest,
+    contact: ContactFilter,
     list: &str,
     topology: &Topology,
 ) -> Result<(SearchQuery, u64), RequestError> {
-    let pb::SearchCustomersRequest { workspace, text, trait_name, parked, messages, page_size, page_token, in_events } =
-        request.clone();
+    let pb::SearchCustomersRequest {
+        workspace,
+        text,
+        trait_name,
+        parked,
+        messages,
+        page_size,
+        page_token,
+        in_events,
+        ..
+    } = request.clone();
     check_workspace(workspace)?;
     if text.len() > TEXT_BYTES_MAX {
         return Err(invalid_field("text", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", text.len())));
@@ -207,7 +284,10 @@ fn parse(
     let trait_name = Some(trait_name).filter(|name| !name.is_empty());
     let limit = page::size(page_size)?;
     let messages = messages.transpose()?;
-    Ok((SearchQuery { text, trait_name, in_events, newest, before, parked, messages, cursor, limit }, searched))
+    Ok((
+        SearchQuery { text, trait_name, in_events, newest, before, parked, messages, contact, cursor, limit },
+        searched,
+    ))
 }
 
 /// Returns the customer and their matching messages, or `None` if the customer does not match.
@@ -219,7 +299,7 @@ fn match_customer(
 ) -> Option<(pb::FoundCustomer, Vec<ListedSend>)> {
     let sections = customer.sections();
     let parked = customer.parked(version);
-    if search.parked && parked.is_none() {
+    if (search.parked && parked.is_none()) || !search.contact.matches(customer) {
         return None;
     }
     let mut sends = Vec::new();
@@ -244,13 +324,15 @@ fn match_customer(
         },
     };
     let shown = ["email", "phone"].into_iter().filter_map(of_trait).chain(matched);
-    let traits = shown.map(|(name, value)| (name, one_line(&value, CHARS_MAX))).collect();
-    let customer_id = customer.id().to_string();
-    let name = one_line(&name, CHARS_MAX);
-    Some((
-        pb::FoundCustomer { customer_id, name, traits, parking: parked.map(parking_to_pb), messages: Vec::new() },
-        sends,
-    ))
+    let found = pb::FoundCustomer {
+        customer_id: customer.id().to_string(),
+        name: one_line(&name, CHARS_MAX),
+        traits: shown.map(|(name, value)| (name, one_line(&value, CHARS_MAX))).collect(),
+        parking: parked.map(parking_to_pb),
+        tags: tags(traits).iter().take(TAGS_MAX).map(|tag| one_line(&tag_text(tag), CHARS_MAX)).collect(),
+        ..Default::default()
+    };
+    Some((found, sends))
 }
 
 /// Removes all messages but the newest, and the customers who then have none.

@@ -1,11 +1,14 @@
 //! `baton customer`
 
+mod add;
+mod edit;
 mod erase;
 mod explain;
 mod export;
 mod find;
 mod get;
 mod import;
+mod list;
 mod merge;
 mod pause;
 mod resume;
@@ -14,13 +17,27 @@ mod timeline;
 
 use crate::{CliError, ClusterConnection, CommandOutput};
 
-/// Inspect, pause, merge, export and erase customers.
+/// Inspect, add, edit, pause, merge, export and erase customers.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
     /// Show a customer's profile, segments, enrolments and pending messages
     Get(get::GetCustomerArgs),
     /// Find customers by email address or phone number
     Find(find::CustomerFindArgs),
+    /// List customers with their email status and tags
+    List(list::CustomerListArgs),
+    /// Add one customer by email address
+    ///
+    /// It starts no journey and reverses no opt-out. If a customer has the address, nothing changes.
+    Add(add::CustomerAddArgs),
+    /// Set a customer's traits, and add or remove tags
+    ///
+    /// Other traits and tags stay. Like an identify event, the change can start a journey.
+    Edit(edit::CustomerEditArgs),
+    /// Correct a customer's email address or phone number
+    ///
+    /// The customer's opt-outs also apply to the new address.
+    Correct(edit::CustomerCorrectArgs),
     /// Show a customer's events and the decisions that they caused
     Timeline(timeline::CustomerTimelineArgs),
     /// Explain a decision about a message, a segment or a journey
@@ -65,6 +82,10 @@ impl CustomerVerb {
             Self::Import(verb) => verb.run(connection).await,
             Self::Get(verb) => verb.run(connection).await,
             Self::Find(verb) => verb.run(connection).await,
+            Self::List(verb) => verb.run(connection).await,
+            Self::Add(verb) => verb.run(connection).await,
+            Self::Edit(verb) => verb.run(connection).await,
+            Self::Correct(verb) => verb.run(connection).await,
             Self::Timeline(verb) => verb.run(connection).await,
             Self::Explain(verb) => verb.run(connection).await,
             Self::Pause(verb) => verb.run(connection).await,

@@ -50,6 +50,7 @@ paged_calls! {
     customers.export(pb::ExportCustomerRequest) -> pb::ExportCustomerResponse;
     customers.list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;
     customers.list_members(pb::ListMembersRequest) -> pb::ListMembersResponse;
+    customers.search(pb::SearchCustomersRequest) -> pb::SearchCustomersResponse;
     customers.timeline(pb::TimelineRequest) -> pb::TimelineResponse;
     definitions.list(pb::ListDefinitionsRequest) -> pb::ListDefinitionsResponse;
     journeys.get_audience(pb::GetAudienceRequest) -> pb::Audience;

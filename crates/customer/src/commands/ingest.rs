@@ -12,11 +12,13 @@ use std::sync::Arc;
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_model::decision::DecisionCause;
-use baton_model::event::Event;
+use baton_model::event::{Event, EventKind};
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::inbox;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::tags::{TAGS_TRAIT, TagChanges};
 use baton_model::text_id::JourneyId;
 
 use crate::phases::{entries, exits, fire_timers, goals, measures, pass};
@@ -152,6 +154,16 @@ fn dismiss(turn: &mut Turn<'_>, event: &Event) {
     }
 }
 
+/// Gives an event that adds or removes tags the resulting list as a trait, so that the history shows that list.
+fn resolve_tag_changes(turn: &Turn<'_>, event: &mut Event) {
+    if event.kind == EventKind::Identify
+        && turn.supports(DataFormat::CONTACT_EDITS)
+        && let Some(changes) = TagChanges::from_context(&event.context)
+    {
+        event.traits.insert(TAGS_TRAIT.to_owned(), changes.apply(&turn.state.profile.traits));
+    }
+}
+
 /// Applies the event to the profile, as far as its sender is trusted.
 fn update_profile(
     turn: &mut Turn<'_>,
@@ -173,6 +185,7 @@ fn update_profile(
         merge::profile::after_visitor_event(turn, event.clone(), times)
     } else {
         dismiss(turn, event);
+        resolve_tag_changes(turn, event);
         profile::after_event(&turn.state.profile, event, times, turn.log, turn.environment.settings.format)
     };
     let Some(profile) = after.map_err(AbortReason::Rejected)? else {

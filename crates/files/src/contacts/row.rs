@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use baton_model::tags::TAGS_TRAIT;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -15,8 +16,6 @@ use crate::cell::{
     CellType, ColumnContext, ColumnEvidence, boolean, email, is_non_text_null_marker, is_null_marker, unwrap_cell,
 };
 use crate::ids;
-
-const TAGS: &str = "tags";
 
 #[derive(Debug, Default)]
 pub(super) struct ContactRow {
@@ -105,7 +104,7 @@ impl ContactRow {
 
     fn set_trait(&mut self, name: String, value: Value) {
         match (self.traits.get_mut(&name), value) {
-            (Some(Value::Array(tags)), Value::Array(more)) if name == TAGS => {
+            (Some(Value::Array(tags)), Value::Array(more)) if name == TAGS_TRAIT => {
                 for tag in more {
                     if !tags.contains(&tag) {
                         tags.push(tag);
@@ -299,7 +298,7 @@ impl ContactFile {
                 contact.consent_time = contact.consent_time.max(self.time(row, column)?);
             }
             ContactField::UpdateTime => contact.update_time = contact.update_time.max(self.time(row, column)?),
-            ContactField::Tags => contact.set_trait(TAGS.to_owned(), list(&row.values[column]).into()),
+            ContactField::Tags => contact.set_trait(TAGS_TRAIT.to_owned(), list(&row.values[column]).into()),
             ContactField::Attributes => {
                 let attributes: Map<_, _> = serde_json::from_str(&row.text(column))
                     .map_err(|_| format!("column `{}` is not a JSON object", self.columns[column].name))?;
