@@ -16,7 +16,7 @@ use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::pages::customer::contact;
 use crate::pages::publish::PUBLISH_TIMEOUT;
-use crate::pages::{PageResponse, conversations, journey, learning, proposal, publish, retry_all};
+use crate::pages::{PageResponse, conversations, customers, journey, learning, proposal, publish, retry_all};
 use crate::visitor::ConsoleVisitor;
 
 /// An action that a user triggers by posting a form.
@@ -26,6 +26,11 @@ pub(crate) enum FormAction {
     Resume,
     Merge,
     Erase,
+    AddCustomer,
+    EditCustomer,
+    Subscribe,
+    AddTag,
+    RemoveTag,
     CorrectAddress,
     Unsubscribe,
     LiftSuppression,
@@ -61,7 +66,7 @@ pub(crate) enum FormAction {
 }
 
 impl FormAction {
-    const ALL: [Self; 40] = [
+    const ALL: [Self; 45] = [
         Self::Conversation(AgentAction::Take),
         Self::Conversation(AgentAction::Release),
         Self::Conversation(AgentAction::Reply),
@@ -77,6 +82,11 @@ impl FormAction {
         Self::Resume,
         Self::Merge,
         Self::Erase,
+        Self::AddCustomer,
+        Self::EditCustomer,
+        Self::Subscribe,
+        Self::AddTag,
+        Self::RemoveTag,
         Self::CorrectAddress,
         Self::Unsubscribe,
         Self::LiftSuppression,
@@ -130,6 +140,13 @@ impl FormAction {
             Self::Resume => ("resume", "/baton.v1.CustomerService/Resume", "The customer is no longer paused."),
             Self::Merge => ("merge", "/baton.v1.CustomerService/Merge", "The customers were merged."),
             Self::Erase => ("erase", "/baton.v1.CustomerService/Erase", "The customer was erased."),
+            Self::AddCustomer => ("add-customer", "/baton.v1.ContactService/Import", "The customer was added."),
+            Self::Subscribe => ("subscribe", "/baton.v1.ContactService/Import", "The consent is recorded."),
+            Self::EditCustomer => {
+                ("edit-customer", "/baton.v1.CustomerService/UpdateContact", "The changes are saved.")
+            }
+            Self::AddTag => ("add-tag", "/baton.v1.CustomerService/UpdateContact", "The tag was added."),
+            Self::RemoveTag => ("remove-tag", "/baton.v1.CustomerService/UpdateContact", "The tag was removed."),
             Self::CorrectAddress => ("correct", "/baton.v1.CustomerService/UpdateContact", "The address is corrected."),
             Self::Unsubscribe => ("unsubscribe", "/baton.v1.CustomerService/UpdateContact", "The opt-out is recorded."),
             Self::LiftSuppression => ("lift", "/baton.v1.SuppressionService/Lift", "The bounce is lifted."),
@@ -192,6 +209,7 @@ pub(crate) async fn perform(
 ) -> Result<PageResponse, ConsoleError> {
     let act = FormAction::from_name(&form.page)
         .ok_or_else(|| ConsoleError::new(StatusCode::NOT_FOUND, "this form does not exist"))?;
+    let context = PageContext { visitor, page: &back };
     let api = &visitor.api;
     let workspace = 0;
     let by = visitor.name.clone();
@@ -212,7 +230,7 @@ pub(crate) async fn perform(
             drop(api.customers().resume(pb::ResumeCustomerRequest { workspace, customer_id, by }).await?);
         }
         FormAction::Conversation(action) => {
-            return Box::pin(conversations::perform(PageContext { visitor, page: &back }, form, action)).await;
+            return Box::pin(conversations::perform(context, form, action)).await;
         }
         FormAction::SetUp => Box::pin(crate::pages::start::save::save(visitor, form)).await?,
         FormAction::DeleteImage => drop(api.images().delete(pb::DeleteImageRequest { workspace, id, by }).await?),
@@ -236,6 +254,13 @@ pub(crate) async fn perform(
         FormAction::CorrectAddress | FormAction::Unsubscribe | FormAction::LiftSuppression => {
             return Box::pin(contact::perform(visitor, form, act)).await;
         }
+        FormAction::AddCustomer | FormAction::Subscribe => {
+            return Box::pin(customers::add::submit(context, form, act)).await;
+        }
+        FormAction::EditCustomer => return Box::pin(customers::edit::submit(context, form)).await,
+        FormAction::AddTag | FormAction::RemoveTag => {
+            return Box::pin(customers::tagging::submit(context, form, act)).await;
+        }
         FormAction::Export => {
             return Ok(PageResponse::Download(Box::pin(downloads::export(visitor, &customer_id, Some(reason))).await?));
         }
@@ -244,12 +269,12 @@ pub(crate) async fn perform(
         FormAction::PauseBroadcast | FormAction::ResumeBroadcast | FormAction::CancelBroadcast => {
             Box::pin(journey::sending::perform(visitor, form, act)).await?;
         }
-        FormAction::RetryAll => return Box::pin(retry_all::submit(PageContext { visitor, page: &back }, form)).await,
+        FormAction::RetryAll => return Box::pin(retry_all::submit(context, form)).await,
         FormAction::Drop => {
             api.messages().drop(pb::DropMessageRequest { workspace, customer_id, message_id: id, by }).await?;
         }
         FormAction::Approve | FormAction::Reject => decide_approval(visitor, form, act == FormAction::Approve).await?,
-        FormAction::Publish => return Box::pin(publish::submit(PageContext { visitor, page: &back }, form)).await,
+        FormAction::Publish => return Box::pin(publish::submit(context, form)).await,
         FormAction::ApproveProposal | FormAction::RejectProposal | FormAction::Review => {
             Box::pin(review(visitor, form, act)).await?;
         }

@@ -21,12 +21,14 @@ use crate::visitor::ConsoleVisitor;
 pub(crate) const STYLE: &str = concat!(
     include_str!("assets/console.css"),
     include_str!("assets/editor.css"),
+    include_str!("assets/customers.css"),
     include_str!("assets/conversations.css")
 );
 pub(crate) const SCRIPT: &str = concat!(
     include_str!("assets/console.js"),
     include_str!("assets/editor.js"),
     include_str!("assets/uploads.js"),
+    include_str!("assets/customers.js"),
     include_str!("assets/conversations.js")
 );
 

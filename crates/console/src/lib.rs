@@ -10,7 +10,8 @@
 //!   visitor's API key or login, so roles and audit records work as they do for any other client.
 //! * The console has no state. A session is a sealed cookie, drafts are stored by the API, and the rest is in the URL.
 //! * Pages and forms work without JavaScript. `console.js` adds the `/` shortcut, live updates, and searches that
-//!   continue automatically. `editor.js` saves drafts as they are typed, and `uploads.js` sends files.
+//!   continue automatically. `editor.js` saves drafts as they are typed, `uploads.js` sends files, and `customers.js`
+//!   selects rows.
 //! * `maud` escapes every string. The only foreign markup, the HTML of an email, is shown in a sandboxed frame.
 
 mod actions;

@@ -88,7 +88,7 @@ pub(crate) fn show<'a>(
 ) -> BoxFuture<'a, Result<PageResponse, ConsoleError>> {
     let context = PageContext { visitor, page };
     let shown = match page.page.as_str() {
-        "customers" => return customers::show(context).boxed(),
+        "customers" => return customers::show(context, None).boxed(),
         "brand" => return async { Ok(PageResponse::Redirect(PageUrl::editor("Brand", "default"))) }.boxed(),
         "start" => start::show(context).boxed(),
         "import" => async move { Ok(import::show(visitor)) }.boxed(),

@@ -41,6 +41,9 @@ const DRAFT_BYTES_MAX: usize = 3 * 4 * 1024 * 1024 + FORM_BYTES_MAX;
 /// The size limit of a form with a reply of 8,000 characters in any alphabet.
 const REPLY_BYTES_MAX: usize = 9 * 8_000 + FORM_BYTES_MAX;
 
+/// The size limit of a form with the traits of a customer, or with the ids of the selected customers.
+const CUSTOMERS_BYTES_MAX: usize = 512 * 1024;
+
 const ICON: &str = include_str!("assets/icon.svg");
 
 pub(crate) fn router(console: Console) -> Router {
@@ -144,6 +147,9 @@ async fn post_action(
     let bytes_max = match FormAction::from_name(&action) {
         Some(FormAction::Publish) if is_author => DRAFT_BYTES_MAX,
         Some(FormAction::Conversation(_)) => REPLY_BYTES_MAX,
+        Some(FormAction::EditCustomer | FormAction::AddTag | FormAction::RemoveTag) if admitted.is_ok() => {
+            CUSTOMERS_BYTES_MAX
+        }
         _ => FORM_BYTES_MAX,
     };
     let form = match to_bytes(body, bytes_max).await {

@@ -32,6 +32,11 @@ impl TimeFormatter {
         self.zoned(at).map(|at| at.strftime("%a %-d %B %Y").to_string()).unwrap_or_default()
     }
 
+    /// `20 Mar 1997`
+    pub(crate) fn date(&self, at: OptionalTime) -> Markup {
+        self.time_element(at, "%-d %b %Y")
+    }
+
     /// `09:30`
     pub(crate) fn hour(&self, at: OptionalTime) -> Markup {
         self.time_element(at, "%H:%M")

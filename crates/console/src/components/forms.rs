@@ -1,8 +1,11 @@
 //! Renders action forms, which are shown only to users who may submit them, and the filters of lists.
 
+use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use crate::actions::FormAction;
+use crate::api::display_name;
+use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::visitor::ConsoleVisitor;
 
@@ -115,4 +118,33 @@ pub(crate) fn filter_select<'a>(
 /// Returns options that use each id as both value and label.
 pub(crate) fn id_options(ids: &[String]) -> impl Iterator<Item = (&str, &str)> {
     ids.iter().map(|id| (id.as_str(), id.as_str()))
+}
+
+/// Renders a choice among the published documents of a kind. Nothing is preselected, unless there is only one.
+pub(crate) fn document_select(name: &str, documents: &[pb::Definition], kind: &str, chosen: &str) -> Markup {
+    let ids: Vec<_> = documents.iter().filter(|it| it.kind == kind).map(|it| it.id.as_str()).collect();
+    html! { select name=(name) {
+        @if ids.len() != 1 { option value="" { "Choose…" } }
+        @for id in ids { option value=(id) selected[id == chosen] { (display_name(documents, kind, id)) } }
+    } }
+}
+
+/// Returns the name of the input about a column, a trait or a customer. Browsers change quotes and line breaks in
+/// names.
+pub(crate) fn input_name(kind: &str, subject: &str) -> String {
+    format!("{kind}.{}", form_urlencoded::byte_serialize(subject.as_bytes()).collect::<String>())
+}
+
+/// Returns the subjects and the values of the submitted inputs that [`input_name`] has named with this kind.
+pub(crate) fn inputs_of_kind<'f>(form: &'f PageUrl, kind: &'f str) -> impl Iterator<Item = (String, &'f str)> {
+    form.fields().filter_map(move |(name, value)| {
+        let encoded = name.strip_prefix(kind)?.strip_prefix('.')?;
+        Some((form_urlencoded::parse(encoded.as_bytes()).next()?.0.into_owned(), value.as_str()))
+    })
+}
+
+/// A form that was not carried out, and why. Its page is shown again with what was typed.
+pub(crate) struct RejectedForm<'f> {
+    pub(crate) form: &'f PageUrl,
+    pub(crate) problem: ConsoleError,
 }

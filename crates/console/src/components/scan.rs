@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::text::count_with_noun;
+use super::text::{count_with_noun, number};
 use crate::api::ConsoleApi;
 use crate::page_url::PageUrl;
 
@@ -69,24 +69,31 @@ impl CustomerSearchPage {
     /// Renders the rows and the search's progress. `no_results` is shown if the search ends without a row, unless the
     /// cluster has no customers at all.
     pub(crate) fn table(&self, page: &PageUrl, heading: &[&str], rows: &Markup, no_results: &Markup) -> Markup {
+        html! { div.sheet.scan data-rows=(ROWS_MAX) { (table(heading, rows)) (self.progress(page, no_results, None)) } }
+    }
+
+    /// Renders how far the search has come, with the link that continues it. A list of all customers has a `total`.
+    pub(crate) fn progress(&self, page: &PageUrl, no_results: &Markup, total: Option<u64>) -> Markup {
         let pb::SearchCustomersResponse { next_page_token, searched_count, searched_shards, shard_count, .. } =
             &self.last;
         let searched = count_with_noun(*searched_count, "customer");
+        let next = page.clone().with("done", "").with("from", next_page_token);
         html! {
-            div.sheet.scan data-rows=(ROWS_MAX) {
-                (table(heading, rows))
-                div #progress.progress {
-                    @if next_page_token.is_empty() {
-                        div.empty { @if *searched_count == 0 && !self.is_indexed { (no_customers_notice()) } @else { (no_results) } }
-                        @if !self.is_indexed { p.soft role="status" { "Search complete: " (searched) " checked." } }
-                    } @else {
-                        progress value=(searched_shards) max=(shard_count) aria-label="Customers searched" {}
-                        p.soft role="status" {
-                            "Checked so far: " @if !self.is_indexed { (searched) ", " }
-                            "at least " (searched_shards * 100 / (*shard_count).max(1)) "\u{a0}% of all."
-                        }
-                        a.button rel="next" href=(page.clone().with("done", "").with("from", next_page_token)) { "Continue searching" }
+            div #progress.progress {
+                @if next_page_token.is_empty() {
+                    div.empty { @if *searched_count == 0 && !self.is_indexed { (no_customers_notice()) } @else { (no_results) } }
+                    @if total.is_some() { p.soft role="status" { (searched) } }
+                    @else if !self.is_indexed { p.soft role="status" { "Search complete: " (searched) " checked." } }
+                } @else if let Some(total) = total {
+                    p.soft role="status" { (number(*searched_count)) " of " (number(total.max(*searched_count))) }
+                    a.button rel="next" href=(next) { "Show more" }
+                } @else {
+                    progress value=(searched_shards) max=(shard_count) aria-label="Customers searched" {}
+                    p.soft role="status" {
+                        "Checked so far: " @if !self.is_indexed { (searched) ", " }
+                        "at least " (searched_shards * 100 / (*shard_count).max(1)) "\u{a0}% of all."
                     }
+                    a.button rel="next" href=(next) { "Continue searching" }
                 }
             }
         }
@@ -109,6 +116,7 @@ pub(crate) fn no_customers_notice() -> Markup {
         h2 { "No customers yet" }
         p {
             a href=(PageUrl::new("import")) { "Import your contacts" }
+            ", " a href=(PageUrl::new("customers").with("add", "1")) { "add one by hand" }
             ", or send an event: " code { "baton event send ada --trait email=ada@example.com" }
         }
     }

@@ -10,19 +10,13 @@ use maud::{Markup, html};
 
 use super::{ConsolePage, NavSection, PageResponse};
 use crate::actions::FormAction;
-use crate::components::forms::PageContext;
+use crate::components::forms::{PageContext, RejectedForm};
 use crate::components::text::number;
 use crate::error::ConsoleError;
 use crate::frame;
 use crate::page_url::PageUrl;
 
 const PAGE_SIZE: i32 = 25;
-
-/// A form that was not carried out, and why. Its text is shown again.
-pub(crate) struct RejectedForm<'a> {
-    form: &'a PageUrl,
-    problem: ConsoleError,
-}
 
 pub(super) async fn show(
     context: PageContext<'_>,

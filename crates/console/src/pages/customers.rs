@@ -1,139 +1,171 @@
-//! Customer search: a direct lookup by id, email address or phone number, or else a scan of all customers.
+//! The list of customers, with its filters, and beside it the panel that adds or edits one of them.
 
-use baton_model::ids::SendId;
+pub(crate) mod add;
+mod details;
+pub(crate) mod edit;
+mod list;
+mod lookup;
+mod status;
+pub(crate) mod tagging;
+
+use baton_model::permission::EmailState;
 use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::address::Address as Trait;
 use maud::{Markup, html};
-use tonic::{Code, Status};
 
+pub(crate) use self::lookup::find_exact;
+use self::lookup::{Lookup, look_up};
 use super::{ConsolePage, NavSection, PageResponse};
-use crate::api::ConsoleApi;
-use crate::components::forms::PageContext;
-use crate::components::scan::{CustomerSearchPage, customer_link};
+use crate::actions::FormAction;
+use crate::api::{ConsoleApi, display_name, with_timeout};
+use crate::components::forms::{PageContext, RejectedForm};
+use crate::components::health::HEALTH_TIMEOUT;
+use crate::components::scan::CustomerSearchPage;
+use crate::components::text::number;
+use crate::editor::starters::SUBSCRIBERS;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 
-/// A query with fewer digits is not treated as a phone number.
-const PHONE_DIGITS_MIN: usize = 6;
+/// The fields of the URL that narrow the list. `q` comes from the search box of the menu, and `text` from the list's.
+const FILTERS: [&str; 5] = ["q", "text", "status", "segment", "tag"];
 
-/// The most documents that a search names.
-const DOCUMENTS_MAX: usize = 10;
-
-pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<PageResponse, ConsoleError> {
+pub(super) async fn show(
+    context: PageContext<'_>,
+    rejected: Option<RejectedForm<'_>>,
+) -> Result<PageResponse, ConsoleError> {
+    let PageContext { visitor, page } = context;
     let api = &visitor.api;
-    let query = page.get("q").trim();
-    let (known, documents) = if page.get("from").is_empty() && !query.is_empty() {
-        futures::try_join!(find_exact(api, query), documents(api, query))?
-    } else {
-        Default::default()
-    };
-    let is_journey = documents.iter().any(|document| document.kind == "Journey" && document.id == query);
-    match &known[..] {
-        [] if is_journey => return Ok(PageResponse::Redirect(PageUrl::journey(query))),
-        [one] if !is_journey => return Ok(PageResponse::Redirect(PageUrl::customer(one))),
-        [] if query.parse::<SendId>().is_ok() => {
-            return Ok(PageResponse::Redirect(PageUrl::new("messages").with("id", query)));
-        }
-        [] => {}
-        several => {
-            let body = html! { (document_links(&documents)) ul.sheet.plain { @for id in several { li { (customer_link(id, "")) } } } };
-            return Ok(PageResponse::Page(
-                ConsolePage::new(NavSection::Customers, "Customers", body)
-                    .subtitle("Several results match your search."),
-            ));
+    let documents = api.documents("").await?;
+    let mut document_links = html! {};
+    if page.get("from").is_empty() && !page.get("q").trim().is_empty() {
+        match look_up(visitor, page.get("q").trim(), &documents).await? {
+            Lookup::Found(response) => return Ok(*response),
+            Lookup::Documents(links) => document_links = links,
         }
     }
-    let (trait_name, text) = query.split_once('=').map_or(("", query), |(name, text)| (name.trim(), text.trim()));
-    // Searching events is slow, so do it only if the query could be an order number.
-    let in_events = text.contains(|sign: char| sign.is_ascii_digit());
-    let request = pb::SearchCustomersRequest {
-        text: text.to_owned(),
-        trait_name: trait_name.to_owned(),
-        in_events,
-        ..Default::default()
-    };
-    let scan = CustomerSearchPage::run(api, page, request).await?;
-    let rows = html! {
-        @for found in &scan.found {
-            @let of = |name: &str| found.traits.get(name).map_or("", String::as_str);
-            tr {
-                td { (customer_link(&found.customer_id, &found.name)) @if found.parking.is_some() { " " span.pill.bad { "parked" } } }
-                td { bdi { (of("email")) } }
-                td { bdi { (of("phone")) } }
-                @if !query.is_empty() {
-                    td { @for (name, value) in found.traits.iter().filter(|(name, _)| !matches!(name.as_str(), "email" | "phone")) {
-                        bdi.soft { (name) } " " bdi { (value) }
-                    } }
-                }
+    let is_about_list = |rejected: &&RejectedForm<'_>| tagging::is_tagging(rejected.form);
+    let panel = panel(context, &documents, rejected.as_ref().filter(|rejected| !is_about_list(rejected)));
+    let (scan, panel, counts) =
+        futures::join!(CustomerSearchPage::run(api, page, search_request(page)), Box::pin(panel), Counts::load(api));
+    let scan = scan?;
+    let total = counts.customers.filter(|_| FILTERS.iter().all(|name| page.get(name).is_empty()));
+    let body = html! {
+        div.roster {
+            div {
+                (document_links)
+                (filters(page, &documents))
+                (list::show(context, &scan, total, rejected.as_ref().filter(is_about_list)))
             }
+            (panel?)
         }
+        (list::tag_suggestions(&scan))
     };
-    let nothing = html! {
-        h2 { "No customers found" }
-        p { "No id, name or trait contains “" bdi { (text) } "”. Try a shorter search term." }
-    };
-    let heading = &["Customer", "Email", "Phone", "Matched on"][..if query.is_empty() { 3 } else { 4 }];
-    let about = html! { p.soft {
-        "Search by id, email address, phone number, order number, or part of a name or trait. To search one trait, use the form "
-        code { "plan=pro" } "."
+    let actions = html! { @if visitor.may_call(FormAction::AddCustomer.method()) {
+        a.button href=(PageUrl::new("import")) { "Import" }
+        a.button.primary href=(list_url(page).with("add", "1")) { "Add a customer" }
     } };
-    let actions = html! { @if visitor.may_call(super::import::METHOD) { a.button.primary href=(PageUrl::new("import")) { "Import" } } };
+    let subtitle = counts.show(&documents);
     Ok(PageResponse::Page(ConsolePage {
-        subtitle: about,
+        subtitle,
         actions,
-        ..ConsolePage::new(
-            NavSection::Customers,
-            "Customers",
-            html! { (document_links(&documents)) (scan.table(page, heading, &rows, &nothing)) },
-        )
+        ..ConsolePage::new(NavSection::Customers, "Customers", body)
     }))
 }
 
-/// Returns the first documents whose ids contain `query`, journeys first.
-async fn documents(api: &ConsoleApi, query: &str) -> Result<Vec<pb::Definition>, Status> {
-    let mut all = api.documents("").await?;
-    let query = query.to_lowercase();
-    all.retain(|document| document.id.to_lowercase().contains(&query));
-    all.sort_by_key(|document| (document.kind != "Journey", document.id.len()));
-    all.truncate(DOCUMENTS_MAX);
-    Ok(all)
+/// Returns the first page of the list with the same filters, and without a panel.
+fn list_url(page: &PageUrl) -> PageUrl {
+    let filtered = FILTERS.iter().fold(PageUrl::new("customers"), |url, name| url.with(name, page.get(name)));
+    // With `q`, a rename could turn the list into a redirect to that customer.
+    filtered.with("q", "").with("text", search_text(page))
 }
 
-fn document_links(documents: &[pb::Definition]) -> Markup {
-    html! { @if !documents.is_empty() { section.sheet {
-        h2 { "Journeys and other documents" }
-        ul.plain { @for pb::Definition { kind, id, .. } in documents { li {
-            a href=(PageUrl::published(kind, id)) { bdi { (id) } } " " span.soft { (kind) }
-        } } }
-    } } }
+fn search_text(page: &PageUrl) -> &str {
+    if page.get("q").is_empty() { page.get("text") } else { page.get("q") }.trim()
 }
 
-/// Returns the customers whose id, email address or phone number is `query`.
-pub(crate) async fn find_exact(api: &ConsoleApi, query: &str) -> Result<Vec<String>, Status> {
-    let mut ids = match api.customer(query).await {
-        Ok(customer) => vec![customer.customer_id],
-        Err(status) if matches!(status.code(), Code::NotFound | Code::InvalidArgument) => Vec::new(),
-        Err(status) => return Err(status),
-    };
-    let is_phone = query.chars().all(|sign| sign.is_ascii_digit() || "+-()/. ".contains(sign))
-        && query.chars().filter(char::is_ascii_digit).count() >= PHONE_DIGITS_MIN;
-    let address = match query.to_owned() {
-        text if text.contains('@') => Trait::Email(text),
-        text if is_phone => Trait::Phone(text),
-        _ => return Ok(ids),
-    };
-    let request = pb::FindCustomersRequest {
-        skip_unverified: false,
-        workspace: 0,
-        include_former: false,
-        addresses: vec![pb::Address { address: Some(address) }],
-    };
-    match api.customers().find(request).await {
-        Ok(found) => ids.extend(found.into_inner().holders.into_iter().flat_map(|holders| holders.customer_ids)),
-        Err(status) if status.code() == Code::InvalidArgument => {}
-        Err(status) => return Err(status),
+fn search_request(page: &PageUrl) -> pb::SearchCustomersRequest {
+    let query = search_text(page);
+    let (trait_name, text) = query.split_once('=').map_or(("", query), |(name, text)| (name.trim(), text.trim()));
+    pb::SearchCustomersRequest {
+        text: text.to_owned(),
+        trait_name: trait_name.to_owned(),
+        // Searching events is slow, so do it only if the query could be an order number.
+        in_events: text.contains(|sign: char| sign.is_ascii_digit()),
+        email_status: page.get_owned("status"),
+        segment: page.get_owned("segment"),
+        tag: page.get_owned("tag"),
+        ..Default::default()
     }
-    ids.sort();
-    ids.dedup();
-    Ok(ids)
+}
+
+async fn panel(
+    context: PageContext<'_>,
+    documents: &[pb::Definition],
+    rejected: Option<&RejectedForm<'_>>,
+) -> Result<Markup, ConsoleError> {
+    let content = match (context.page.get("edit"), context.page.get("add")) {
+        ("", "") => return Ok(html! {}),
+        ("", _) => add::show(context, documents, rejected),
+        (id, _) => edit::show(context, &context.visitor.api.customer(id).await?, documents, rejected),
+    };
+    Ok(html! { aside #panel.fields aria-labelledby="panel-title" tabindex="-1" { (content) } })
+}
+
+/// Renders the top of a panel: its title, and the link that closes it.
+fn panel_heading(page: &PageUrl, title: &str, below: &Markup) -> Markup {
+    html! { div.apart {
+        div { h2 #panel-title { bdi { (title) } } (below) }
+        a.close href=(list_url(page)) aria-label="Close" { "×" }
+    } }
+}
+
+fn filters(page: &PageUrl, documents: &[pb::Definition]) -> Markup {
+    let segments = documents.iter().filter(|document| document.kind == "Segment");
+    html! { form.narrow role="search" aria-label="Customers" action=(PageUrl::new("customers")) {
+        input type="search" name="text" value=(search_text(page)) placeholder="Name, email or phone" maxlength="200"
+            aria-label="Find customers" title="Also an id, an order number, or one trait as in plan=pro";
+        select name="status" aria-label="Status" {
+            option value="" { "Any status" }
+            @for state in EmailState::ALL {
+                option value=(state.name()) selected[state.name() == page.get("status")] { (status::label(state)) }
+            }
+        }
+        select name="segment" aria-label="Segment" {
+            option value="" { "Any segment" }
+            @for pb::Definition { id, .. } in segments {
+                option value=(id) selected[id == page.get("segment")] { (display_name(documents, "Segment", id)) }
+            }
+        }
+        input name="tag" value=(page.get("tag")) list="tags" size="9" placeholder="Any tag" aria-label="Tag" maxlength="100";
+        button.unscripted { "Show" }
+    } }
+}
+
+/// The sizes beside the title. A size that is unavailable is left out.
+struct Counts {
+    customers: Option<u64>,
+    subscribers: Option<u64>,
+}
+
+impl Counts {
+    async fn load(api: &ConsoleApi) -> Self {
+        let mut customers = api.customers();
+        let (stats, segments) = futures::join!(
+            api.stats(with_timeout(HEALTH_TIMEOUT, pb::StatsRequest::default())),
+            customers.list_segments(with_timeout(HEALTH_TIMEOUT, pb::ListSegmentsRequest::default()))
+        );
+        let segments = segments.map(|listed| listed.into_inner().segments).unwrap_or_default();
+        Self {
+            customers: stats.ok().map(|stats| stats.customers),
+            subscribers: segments.iter().find(|size| size.id == SUBSCRIBERS && !size.building).map(|size| size.members),
+        }
+    }
+
+    fn show(&self, documents: &[pb::Definition]) -> Markup {
+        html! { @if let Some(customers) = self.customers { p.soft {
+            (number(customers)) (if customers == 1 { " person" } else { " people" })
+            @if let Some(members) = self.subscribers {
+                ", " (number(members)) " in " bdi { (display_name(documents, "Segment", SUBSCRIBERS)) }
+            }
+        } } }
+    }
 }

@@ -159,11 +159,6 @@ fn settings(form: &PageUrl, choices: &PageUrl) -> Result<ContactSettings, String
     Ok(settings)
 }
 
-/// The name of the input about a column or a value. Browsers change quotes and line breaks in names.
-fn input_name(kind: &str, subject: &str) -> String {
-    format!("{kind}.{}", form_urlencoded::byte_serialize(subject.as_bytes()).collect::<String>())
-}
-
 async fn run(
     visitor: &ConsoleVisitor,
     import: &ContactImport,

@@ -95,7 +95,8 @@ pub(crate) async fn perform(
 ) -> Result<PageResponse, ConsoleError> {
     let [customer_id, reason, value] = ["customer", "reason", "value"].map(|name| form.get_owned(name));
     let by = visitor.name.clone();
-    let mut next = PageUrl::contact(&customer_id).with("done", action.name());
+    let back = Some(PageUrl::parse_local(form.get("back"))).filter(|back| back.page == "customers");
+    let mut next = back.unwrap_or_else(|| PageUrl::contact(&customer_id)).with("done", action.name());
     // The Back button restores a form with the same `request`, but the user may then enter a different value.
     let id = format!("{:.32x}", Sha256::digest([form.get("request"), &value].concat()));
     if action == FormAction::LiftSuppression {

@@ -5,8 +5,8 @@ use baton_files::contacts::{ContactColumn, ContactField, ContactImport, ContactS
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::{BYTES_MAX, ImportResults, METHOD, TOO_LARGE, input_name};
-use crate::api::display_name;
+use super::{BYTES_MAX, ImportResults, METHOD, TOO_LARGE};
+use crate::components::forms::{document_select, input_name};
 use crate::components::text::{count_with_noun, number, prose};
 use crate::page_url::PageUrl;
 use crate::pages::{ConsolePage, NavSection};
@@ -190,14 +190,7 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
 }
 
 fn permission(form: &PageUrl, documents: &[pb::Definition]) -> Markup {
-    let select = |name: &str, kind: &str| {
-        let all: Vec<_> = documents
-            .iter()
-            .filter(|it| it.kind == kind)
-            .map(|it| (it.id.as_str(), display_name(documents, kind, &it.id)))
-            .collect();
-        html! { select name=(name) { @if all.len() != 1 { option value="" { "Choose…" } } (options(form.get(name), all)) } }
-    };
+    let select = |name, kind| document_select(name, documents, kind, form.get(name));
     html! {
         section.sheet.fields {
             h2 { "Permission" }
