@@ -34,6 +34,7 @@ struct ApprovalFilter {
     /// Only approvals that are assigned to this person or team.
     who: Option<String>,
     journey: Option<JourneyId>,
+    skips_hand_overs: bool,
 }
 
 impl ApprovalService {
@@ -42,12 +43,17 @@ impl ApprovalService {
         request: Request<pb::ListApprovalsRequest>,
     ) -> Result<pb::ListApprovalsResponse, RpcError> {
         let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
-        let pb::ListApprovalsRequest { workspace, who, journey, page_size, page_token } = request.get_ref();
+        let pb::ListApprovalsRequest { workspace, who, journey, page_size, page_token, skip_hand_overs } =
+            request.get_ref();
         check_workspace(*workspace)?;
         let list = format!("approvals {who}\0{journey}");
         let initial_count = self.customers.system.topology().initial_shard_count();
         let who = Some(who.clone()).filter(|who| !who.is_empty());
-        let filter = ApprovalFilter { who, journey: parse_optional_id("journey", journey, JourneyId::new)? };
+        let filter = ApprovalFilter {
+            who,
+            journey: parse_optional_id("journey", journey, JourneyId::new)?,
+            skips_hand_overs: *skip_hand_overs,
+        };
         let after = sharded_list::cursor_from_token(&list, page_token)?;
         let limit = page::size(*page_size)?;
         let response = |page: ShardedPage<EnrolmentId, _>| {
@@ -125,7 +131,10 @@ fn approval(
 ) -> Option<pb::Approval> {
     let enrolment = customer.sections().enrolments.live.get(&enrolment)?;
     let (who, shown, expires_at) = pending_approval(enrolment)?;
+    let conversation = baton_jobs::conversations::to_pb(customer)
+        .filter(|handed| handed.team == *who && handed.journey == enrolment.journey.as_str());
     let matches = filter.who.as_ref().is_none_or(|wanted| wanted == who)
+        && !(filter.skips_hand_overs && conversation.is_some())
         && filter.journey.as_ref().is_none_or(|journey| *journey == enrolment.journey);
     matches.then(|| pb::Approval {
         id: enrolment.id.to_string(),
@@ -137,8 +146,7 @@ fn approval(
         ask_time: Some(instant::to_pb(enrolment.position.entered_at)),
         expire_time: expires_at.map(instant::to_pb),
         shard: Some(shard.0),
-        conversation: baton_jobs::conversations::to_pb(customer)
-            .filter(|handed| handed.team == *who && handed.journey == enrolment.journey.as_str()),
+        conversation,
     })
 }
 

@@ -5,7 +5,7 @@ use baton_wire::explain;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
-use super::text::{prose, spaced};
+use super::text::{branch_label, prose, spaced};
 
 /// Labels for checks whose names would mislead beside a tick: `(name, if passed, if refused)`. An empty label hides the
 /// check.
@@ -45,6 +45,7 @@ fn name(check: &pb::Check) -> String {
     let kind = check.name.split(' ').next().unwrap_or_default();
     match LABELS.into_iter().find(|(known, ..)| *known == kind) {
         Some((_, passed, refused)) => if check.passed { passed } else { refused }.to_owned(),
+        None if kind == "case" => branch_label(&check.name),
         None => spaced(kind),
     }
 }
@@ -53,7 +54,7 @@ fn observed_values(check: &pb::Check) -> Markup {
     let detail = check.detail.parse::<CalendarSpan>().map_or_else(|_| check.detail.clone(), |span| span.in_words());
     let rules: Vec<String> = check.explain.iter().flat_map(explain::deciding).map(explain::words).collect();
     html! {
-        @if let Some((_, policy)) = check.name.split_once(' ') { code { bdi { (policy) } } " " }
+        @if let Some((_, policy)) = check.name.split_once(' ').filter(|(kind, _)| *kind != "case") { code { bdi { (policy) } } " " }
         (prose(&detail)) " " bdi { (rules.join("; ")) }
     }
 }

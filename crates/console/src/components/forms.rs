@@ -4,7 +4,6 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use crate::actions::FormAction;
-use crate::api::display_name;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::visitor::ConsoleVisitor;
@@ -120,12 +119,20 @@ pub(crate) fn id_options(ids: &[String]) -> impl Iterator<Item = (&str, &str)> {
     ids.iter().map(|id| (id.as_str(), id.as_str()))
 }
 
+/// Returns an option for each published document of a kind, with its name as the label.
+pub(crate) fn document_options<'d>(documents: &'d [pb::Definition], kind: &str) -> Vec<(&'d str, &'d str)> {
+    let of_kind = documents.iter().filter(|document| document.kind == kind);
+    of_kind
+        .map(|pb::Definition { id, name, .. }| (id.as_str(), if name.is_empty() { id } else { name }.as_str()))
+        .collect()
+}
+
 /// Renders a choice among the published documents of a kind. Nothing is preselected, unless there is only one.
 pub(crate) fn document_select(name: &str, documents: &[pb::Definition], kind: &str, chosen: &str) -> Markup {
-    let ids: Vec<_> = documents.iter().filter(|it| it.kind == kind).map(|it| it.id.as_str()).collect();
+    let options = document_options(documents, kind);
     html! { select name=(name) {
-        @if ids.len() != 1 { option value="" { "Choose…" } }
-        @for id in ids { option value=(id) selected[id == chosen] { (display_name(documents, kind, id)) } }
+        @if options.len() != 1 { option value="" { "Choose…" } }
+        @for (id, label) in options { option value=(id) selected[id == chosen] { (label) } }
     } }
 }
 

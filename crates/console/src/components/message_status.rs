@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use super::stats;
 use super::text::{prose, spaced};
 
-/// Each state of the API, an explanation, and its tone. The label is the state itself, as in the CLI.
+/// Each state of the API, an explanation, and its tone.
 pub(crate) const STATES: [(&str, &str, &str); 12] = [
     ("dead", "Every delivery attempt failed; the message waits for a retry", "bad"),
     ("deferred", "Postponed by a policy or a pause", "wait"),
@@ -67,7 +67,8 @@ pub(crate) fn reason(message: &pb::Message) -> Markup {
 pub(crate) fn label(word: &str) -> String {
     match word {
         "guard" | "guard_false" => stats::reason("guard"),
-        "entry_where" => stats::reason(word),
+        "dead" => "out of attempts".to_owned(),
+        "entry_where" | "unreachable" => stats::reason(word),
         _ => spaced(word),
     }
 }

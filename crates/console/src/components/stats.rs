@@ -13,7 +13,7 @@ const REASONS: [(&str, &str); 19] = [
     ("rebuilding", "a policy waits for a score"),
     ("step_not_reached", "they do not reach this step"),
     ("consent", "no consent"),
-    ("unreachable", "no address"),
+    ("unreachable", "address missing or bounced"),
     ("frequency_cap", "frequency cap reached"),
     ("min_gap", "too soon after another message"),
     ("suppress_while", "suppressed by a policy"),

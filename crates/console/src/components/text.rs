@@ -38,6 +38,15 @@ pub(crate) fn spaced(word: &str) -> String {
     word.replace('_', " ")
 }
 
+/// Names a branch of a journey as the editor does. The API calls them `case 1` and `else`.
+pub(crate) fn branch_label(way: &str) -> String {
+    match way.strip_prefix("case ") {
+        Some(number) if number.parse::<usize>().is_ok() => format!("condition {number}"),
+        _ if way == "else" => "otherwise".to_owned(),
+        _ => way.to_owned(),
+    }
+}
+
 /// `12,345`
 pub(crate) fn number(count: u64) -> String {
     group_thousands(count)

@@ -272,6 +272,6 @@ async fn simulate(api: &ConsoleApi, form: &DocumentForm<'_>, customer: &pb::Cust
     Ok(html! {
         @if !request.page_token.is_empty() { p.note.wait { "This customer’s history is long, so only its beginning was simulated." } }
         @else if records.is_empty() { p.note.now { "Nothing in this customer’s history starts the journey. Try another customer." } }
-        (decisions(&customer.customer_id, &records, &TimeFormatter::for_customer(customer)))
+        (decisions(&customer.customer_id, &records, &[], &TimeFormatter::for_customer(customer)))
     })
 }

@@ -1,4 +1,5 @@
-//! The pending approvals: questions from journey steps that a person must decide.
+//! The pending approvals: questions from journey steps that a person must decide. Hand-overs are left to the
+//! conversations.
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
@@ -6,8 +7,9 @@ use serde_json::Value;
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
+use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
-use crate::components::forms::{PageContext, filter_select, id_options};
+use crate::components::forms::{PageContext, document_options, filter_select};
 use crate::components::scan::customer_link;
 use crate::components::text::{fields, object};
 use crate::error::ConsoleError;
@@ -23,25 +25,32 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let journey = page.get_owned("journey");
     let page_token = page.get_owned("from");
     let is_narrowed = [&who, &journey, &page_token].iter().any(|text| !text.is_empty());
-    let request = pb::ListApprovalsRequest { workspace: 0, who, journey, page_size: PAGE_SIZE, page_token };
-    let (listed, journeys) = futures::try_join!(approvals.list(request), api.ids("Journey"))?;
+    let request = pb::ListApprovalsRequest {
+        workspace: 0,
+        who,
+        journey,
+        page_size: PAGE_SIZE,
+        page_token,
+        skip_hand_overs: true,
+    };
+    let (listed, journeys) = futures::try_join!(approvals.list(request), api.documents("Journey"))?;
     let pb::ListApprovalsResponse { approvals, next_page_token } = listed.into_inner();
     let body = html! {
         form.filters action=(PageUrl::new("approvals")) {
-            (filter_select(page, "journey", "Journey", id_options(&journeys)))
+            (filter_select(page, "journey", "Journey", document_options(&journeys, "Journey")))
             label { "Assignee" input name="who" value=(page.get("who")); }
             button { "Show" }
         }
         (context.unless_allowed(FormAction::Approve, "You need the approver role to approve or reject."))
         // No live updates: if the cards moved under the pointer, the user could decide the wrong one.
-        @for approval in &approvals { (card(context, approval)) }
+        @for approval in &approvals { (card(context, approval, &journeys)) }
         @if approvals.is_empty() {
             div.sheet.empty {
                 h2 { "No pending approvals" }
                 @if is_narrowed { p { a href=(PageUrl::new("approvals")) { "Show all approvals" } } }
                 @else { p {
-                    "Requests appear here when a customer reaches an " code { "approval" } ", " code { "escalate" }
-                    " or " code { "recommend" } " step."
+                    "Requests appear here when a customer reaches an " code { "approval" } " or " code { "recommend" }
+                    " step. Hand-overs are under " a href=(PageUrl::new("conversations")) { "Conversations" } "."
                 } }
             }
         }
@@ -51,7 +60,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         .subtitle("Requests from journeys that need a decision."))
 }
 
-fn card(context: PageContext<'_>, approval: &pb::Approval) -> Markup {
+fn card(context: PageContext<'_>, approval: &pb::Approval, journeys: &[pb::Definition]) -> Markup {
     let shown = object(approval.show.as_ref(), "");
     let candidates = shown.get("candidates").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let inputs = html! {
@@ -66,7 +75,7 @@ fn card(context: PageContext<'_>, approval: &pb::Approval) -> Markup {
     };
     html! {
         article.sheet.approval {
-            h2 { bdi { (approval.step) } " in " bdi { (approval.journey) } }
+            h2 { bdi { (approval.step) } " in " bdi { (display_name(journeys, "Journey", &approval.journey)) } }
             p { "Customer " (customer_link(&approval.customer_id, "")) ", assigned to " b { bdi { (approval.who) } } }
             p.soft {
                 "Requested on " (TimeFormatter::UTC.full(approval.ask_time))
@@ -75,13 +84,7 @@ fn card(context: PageContext<'_>, approval: &pb::Approval) -> Markup {
                 }
             }
             (fields(&shown))
-            @if let Some(conversation) = &approval.conversation {
-                p { bdi { (conversation.excerpt) } }
-                p { a.button href=(PageUrl::conversation(&approval.customer_id)) { "Open the conversation" } }
-            }
-            @if !approval.conversation.as_ref().is_some_and(|conversation| conversation.pauses) {
-                (context.form(FormAction::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))
-            }
+            (context.form(FormAction::Approve, &[("customer", &approval.customer_id), ("id", &approval.id)], &inputs))
         }
     }
 }

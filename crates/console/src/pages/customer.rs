@@ -34,7 +34,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let mut sends = api.messages();
     let customer_id = id.to_owned();
     let page_token = page.get_owned("before");
-    let (customer, timeline, messages, journeys, segments) = futures::try_join!(
+    let (customer, timeline, messages, documents) = futures::try_join!(
         api.customer(id),
         customers.timeline(pb::TimelineRequest {
             customer_id,
@@ -47,15 +47,19 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             page_size: MESSAGES_MAX,
             ..Default::default()
         }),
-        api.ids("Journey"),
-        api.ids("Segment"),
+        api.documents(""),
     )?;
     let timeline = timeline.into_inner();
     let clock = TimeFormatter::for_customer(&customer);
     let here = page.clone().with("done", "");
     let shows_all = !page.get("all").is_empty();
-    let view =
-        timeline::TimelineView { customer: id, messages: &messages.get_ref().messages, clock: &clock, shows_all };
+    let view = timeline::TimelineView {
+        customer: id,
+        messages: &messages.get_ref().messages,
+        documents: &documents,
+        clock: &clock,
+        shows_all,
+    };
     let body = html! {
         div #holds data-region {
             (suspension_notice(context, &customer, &clock))
@@ -84,7 +88,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 (view.render(&timeline.entries))
                 @if !timeline.next_page_token.is_empty() { a.button href=(here.with("before", &timeline.next_page_token)) { "Earlier" } }
             }
-            (sidebar::show(context, &customer, &clock, &journeys, &segments))
+            (sidebar::show(context, &customer, &clock, &documents))
         }
     };
     Ok(tab_page(page, &customer, body).live())

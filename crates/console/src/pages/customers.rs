@@ -17,7 +17,7 @@ use self::lookup::{Lookup, look_up};
 use super::{ConsolePage, NavSection, PageResponse};
 use crate::actions::FormAction;
 use crate::api::{ConsoleApi, display_name, with_timeout};
-use crate::components::forms::{PageContext, RejectedForm};
+use crate::components::forms::{PageContext, RejectedForm, document_options};
 use crate::components::health::HEALTH_TIMEOUT;
 use crate::components::scan::CustomerSearchPage;
 use crate::components::text::number;
@@ -119,7 +119,6 @@ fn panel_heading(page: &PageUrl, title: &str, below: &Markup) -> Markup {
 }
 
 fn filters(page: &PageUrl, documents: &[pb::Definition]) -> Markup {
-    let segments = documents.iter().filter(|document| document.kind == "Segment");
     html! { form.narrow role="search" aria-label="Customers" action=(PageUrl::new("customers")) {
         input type="search" name="text" value=(search_text(page)) placeholder="Name, email or phone" maxlength="200"
             aria-label="Find customers" title="Also an id, an order number, or one trait as in plan=pro";
@@ -131,8 +130,8 @@ fn filters(page: &PageUrl, documents: &[pb::Definition]) -> Markup {
         }
         select name="segment" aria-label="Segment" {
             option value="" { "Any segment" }
-            @for pb::Definition { id, .. } in segments {
-                option value=(id) selected[id == page.get("segment")] { (display_name(documents, "Segment", id)) }
+            @for (id, name) in document_options(documents, "Segment") {
+                option value=(id) selected[id == page.get("segment")] { (name) }
             }
         }
         input name="tag" value=(page.get("tag")) list="tags" size="9" placeholder="Any tag" aria-label="Tag" maxlength="100";

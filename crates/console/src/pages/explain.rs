@@ -6,6 +6,7 @@ use maud::{Markup, html};
 
 use super::customer::describe_decision;
 use super::{ConsolePage, NavSection};
+use crate::api::display_name;
 use crate::components::checks;
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
@@ -25,21 +26,31 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
         (journey, _) => ("Journey", journey, Subject::Journey(journey.to_owned())),
     };
     let request = pb::ExplainRequest { customer_id: id.to_owned(), subject: Some(subject), ..Default::default() };
-    let (customer, explained) = futures::try_join!(visitor.api.customer(id), customers.explain(request))?;
+    let (customer, explained, documents) =
+        futures::try_join!(visitor.api.customer(id), customers.explain(request), visitor.api.documents(""))?;
     let explained = explained.into_inner();
     let body = html! {
         div #why data-region {
             p.lead { (prose(&explained.sentence)) }
             (checks::list(&explained.checks))
-            (decisions(id, &explained.records, &TimeFormatter::for_customer(&customer)))
+            (decisions(id, &explained.records, &documents, &TimeFormatter::for_customer(&customer)))
         }
     };
     let about = html! { p.soft { (kind) " · " (customer_link(id, &customer.name)) " · times in " (customer.zone) } };
-    Ok(ConsolePage { subtitle: about, is_live: true, ..ConsolePage::new(NavSection::Customers, name, body) })
+    Ok(ConsolePage {
+        subtitle: about,
+        is_live: true,
+        ..ConsolePage::new(NavSection::Customers, display_name(&documents, kind, name), body)
+    })
 }
 
 /// Renders decisions, oldest first. Refusals are expanded.
-pub(crate) fn decisions(customer: &str, records: &[pb::DecisionRecord], clock: &TimeFormatter) -> Markup {
+pub(crate) fn decisions(
+    customer: &str,
+    records: &[pb::DecisionRecord],
+    documents: &[pb::Definition],
+    clock: &TimeFormatter,
+) -> Markup {
     let (older, shown) = records.split_at(records.len().saturating_sub(RECORDS_MAX));
     html! {
         @if !shown.is_empty() {
@@ -53,7 +64,7 @@ pub(crate) fn decisions(customer: &str, records: &[pb::DecisionRecord], clock: &
                     li {
                         (clock.full(record.at))
                         div {
-                            p { (describe_decision(customer, record, clock)) }
+                            p { (describe_decision(customer, record, documents, clock)) }
                             @if !record.checks.is_empty() {
                                 details id={ "decision-" (record.number) } open[record.checks.iter().any(|check| !check.passed)] {
                                     summary.soft { "Checks (documents version " (record.definitions_version) ")" }

@@ -9,6 +9,7 @@ use tonic::Status;
 use super::explain::decisions;
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
+use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::message_status;
@@ -36,6 +37,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         sends.list(pb::ListMessagesRequest { customer_id: customer_id.clone(), ..Default::default() }),
     );
     let customer = customer?;
+    let documents = api.documents("").await?;
     let explained = explained?.into_inner();
     let others = others?.into_inner().messages;
     let clock = TimeFormatter::for_customer(&customer);
@@ -48,9 +50,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         div.with-side {
             div {
                 section #text.sheet data-region { (text(context.page, content.as_ref().map(tonic::Response::get_ref))) }
-                div #decisions data-region { (decisions(&customer_id, &explained.records, &clock)) }
+                div #decisions data-region { (decisions(&customer_id, &explained.records, &documents, &clock)) }
             }
-            aside #facts data-region aria-label="Details" { @if let Some(message) = message { (render_details(message, &others, &clock)) } }
+            aside #facts data-region aria-label="Details" { @if let Some(message) = message { (render_details(message, &others, &documents, &clock)) } }
         }
     };
     let about = html! {
@@ -59,8 +61,10 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             "to " (customer_link(&customer_id, &customer.name)) " · times in " (customer.zone)
         }
     };
-    let title =
-        message.map_or_else(|| "Message".to_owned(), |message| format!("{} by {}", message.template, message.channel));
+    let title = message.map_or_else(
+        || "Message".to_owned(),
+        |message| format!("{} by {}", display_name(&documents, "Template", &message.template), message.channel),
+    );
     Ok(ConsolePage { subtitle: about, is_live: true, ..ConsolePage::new(NavSection::Messages, &title, body) })
 }
 
@@ -123,7 +127,12 @@ fn text(page: &PageUrl, content: Result<&pb::MessageContent, &Status>) -> Markup
     }
 }
 
-fn render_details(message: &pb::Message, others: &[pb::Message], clock: &TimeFormatter) -> Markup {
+fn render_details(
+    message: &pb::Message,
+    others: &[pb::Message],
+    documents: &[pb::Definition],
+    clock: &TimeFormatter,
+) -> Markup {
     let times = [
         ("decided", message.decide_time),
         ("delivered", message.deliver_time),
@@ -145,7 +154,7 @@ fn render_details(message: &pb::Message, others: &[pb::Message], clock: &TimeFor
                 @if message.journey == AGENT_REPLY_ID {
                     dt { "sent by" } dd { "an agent" }
                 } @else {
-                    dt { "journey" } dd { a href=(why.with("journey", &message.journey)) { bdi { (message.journey) } } }
+                    dt { "journey" } dd { a href=(why.with("journey", &message.journey)) { bdi { (display_name(documents, "Journey", &message.journey)) } } }
                     dt { "step" } dd { a href=(PageUrl::journey(&message.journey).with("step", &message.step)) { bdi { (message.step) } } }
                 }
                 dt { "category" } dd { (message.category) }

@@ -10,11 +10,11 @@ use tonic::Status;
 
 use super::{ConsolePage, NavSection, retry_all};
 use crate::actions::FormAction;
+use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
-use crate::components::forms::{PageContext, filter_select, id_options};
+use crate::components::forms::{PageContext, document_options, filter_select};
 use crate::components::message_status;
 use crate::components::scan::{CustomerSearchPage, ROWS_MAX, customer_link, table};
-use crate::components::text::spaced;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 
@@ -46,10 +46,12 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
             }
         }
     };
+    let documents = api.documents("").await?;
     let list = if customer.is_empty() {
         search_all_customers(
             context,
             pb::MessageSearch { journey, channel, state, newest: !is_failure, ..Default::default() },
+            &documents,
             &nothing,
         )
         .await?
@@ -62,19 +64,18 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         html! {
             div.sheet {
                 @if messages.is_empty() { div.empty { (nothing) } }
-                @else { (table(&HEADING, &html! { @for message in &messages { (row(context, message, "")) } })) }
+                @else { (table(&HEADING, &html! { @for message in &messages { (row(context, message, "", &documents)) } })) }
                 @if !next_page_token.is_empty() { a.button href=(page.clone().with("from", &next_page_token)) { "Earlier" } }
             }
         }
     };
-    let (journeys, channels) = futures::try_join!(api.ids("Journey"), api.ids("Channel"))?;
-    let labels = message_status::STATES.map(|(state, ..)| (state, spaced(state)));
+    let labels = message_status::STATES.map(|(state, ..)| (state, message_status::label(state)));
     let states = labels.iter().map(|(state, label)| (*state, label.as_str()));
     let body = html! {
         form.filters action=(PageUrl::new(&page.page)) {
             @if !is_failure { (filter_select(page, "state", "State", states.chain(message_status::REPORTS))) }
-            (filter_select(page, "journey", "Journey", id_options(&journeys)))
-            (filter_select(page, "channel", "Channel", id_options(&channels)))
+            (filter_select(page, "journey", "Journey", document_options(&documents, "Journey")))
+            (filter_select(page, "channel", "Channel", document_options(&documents, "Channel")))
             @if !is_failure && customer.is_empty() {
                 label { "Before (UTC)" input type="datetime-local" name="before" value=[page.get("before").get(..16)]; }
             }
@@ -101,6 +102,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 async fn search_all_customers(
     context: PageContext<'_>,
     search: pb::MessageSearch,
+    documents: &[pb::Definition],
     nothing: &Markup,
 ) -> Result<Markup, ConsoleError> {
     let page = context.page;
@@ -129,7 +131,7 @@ async fn search_all_customers(
         all.truncate(ROWS_MAX);
     }
     Ok(html! {
-        (scan.table(page, &HEADING, &html! { @for (message, name) in &all { (row(context, message, name)) } }, nothing))
+        (scan.table(page, &HEADING, &html! { @for (message, name) in &all { (row(context, message, name, documents)) } }, nothing))
         @if is_sorted { a #earlier.button hidden[all.len() < ROWS_MAX] href=[all.last().map(|(last, _)| next_page_url(page, last))] { "Earlier" } }
     })
 }
@@ -151,13 +153,13 @@ fn next_page_url(page: &PageUrl, message: &pb::Message) -> PageUrl {
         .with("below", &message.id)
 }
 
-fn row(context: PageContext<'_>, message: &pb::Message, name: &str) -> Markup {
+fn row(context: PageContext<'_>, message: &pb::Message, name: &str, documents: &[pb::Definition]) -> Markup {
     let about = [("customer", message.customer_id.as_str()), ("id", &message.id)];
     html! {
         tr data-earlier=(next_page_url(context.page, message)) {
-            td { a href=(PageUrl::message(&message.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (message.template) } } }
+            td { a href=(PageUrl::message(&message.customer_id, &message.id)) { bdi { (message.channel) } " " bdi { (display_name(documents, "Template", &message.template)) } } }
             td { (customer_link(&message.customer_id, name)) }
-            td { bdi { (crate::api::display_name(&[], "Journey", &message.journey)) } }
+            td { bdi { (display_name(documents, "Journey", &message.journey)) } }
             td {
                 (message_status::pill(message)) " " span.soft { (message_status::reason(message)) }
                 @if message.state == "render_error" && message.retried_as.is_empty() {

@@ -89,7 +89,7 @@ fn outcome(
                 "This is the customer that would result, with any decisions that the merge would cause."
             }
             div.with-side {
-                div { (result(merged, clock)) (decisions(&merged.customer_id, &response.decisions, clock)) }
+                div { (result(merged, clock)) (decisions(&merged.customer_id, &response.decisions, &[], clock)) }
                 aside.sheet aria-label="Confirmation" { (confirmation(context, &merged.customer_id, from)) }
             }
         },
@@ -126,7 +126,7 @@ fn result(merged: &pb::Customer, clock: &TimeFormatter) -> Markup {
             @if traits.is_empty() { p.soft { "No other traits." } }
             (fields(&traits))
         }
-        (consents_and_subscriptions(merged, clock))
+        (consents_and_subscriptions(merged, clock, &[]))
         section.sheet {
             h2 { "Journeys" }
             @if merged.enrolments.is_empty() { p.soft { "Not in any journey." } }

@@ -1,23 +1,24 @@
 //! The sidebar of a customer's page: their current state, and the actions that change it.
 
+use baton_model::profile::ALL_TOPICS;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::timeline::explain_link;
 use crate::actions::FormAction;
+use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
-use crate::components::forms::PageContext;
+use crate::components::forms::{PageContext, document_options};
 use crate::components::message_status;
 use crate::components::text::{fields, object};
 use crate::page_url::PageUrl;
 
-/// Renders the sidebar. `journey_ids` and `segment_ids` list all published journeys and segments.
+/// Renders the sidebar. `documents` are all published documents.
 pub(super) fn show(
     context: PageContext<'_>,
     customer: &pb::Customer,
     clock: &TimeFormatter,
-    journey_ids: &[String],
-    segment_ids: &[String],
+    documents: &[pb::Definition],
 ) -> Markup {
     let id = customer.customer_id.as_str();
     let traits = object(customer.traits.as_ref(), &customer.traits_json);
@@ -29,7 +30,7 @@ pub(super) fn show(
     };
     html! {
         aside aria-label="Current status" {
-            section #journeys.sheet data-region { (journeys(context, customer, clock)) }
+            section #journeys.sheet data-region { (journeys(context, customer, clock, documents)) }
             div #standing data-region {
                 @if let Some(conversation) = &customer.conversation {
                     section.sheet {
@@ -39,7 +40,7 @@ pub(super) fn show(
                 }
                 (pending_messages(customer, clock))
                 (caps(&customer.caps))
-                (consents_and_subscriptions(customer, clock))
+                (consents_and_subscriptions(customer, clock, documents))
                 (aliases(&customer.aliases, clock))
                 section.sheet {
                     h2 { "Profile" }
@@ -48,12 +49,14 @@ pub(super) fn show(
                     @if !customer.segments.is_empty() {
                         p.onward {
                             "Segments: "
-                            @for one in &customer.segments { (explain_link(id, "segment", &one.segment)) " " }
+                            @for (index, one) in customer.segments.iter().enumerate() {
+                                @if index > 0 { ", " } (explain_link(id, "Segment", &one.segment, documents))
+                            }
                         }
                     }
                 }
             }
-            (explain_forms(id, journey_ids, segment_ids))
+            (explain_forms(id, documents))
             div #acts.acts data-region {
                 @if customer.pause.is_none() { (context.with_reason(FormAction::Pause, &[("customer", id)], "Pause", &for_how_long)) }
             }
@@ -80,14 +83,19 @@ fn aliases(aliases: &[pb::Alias], clock: &TimeFormatter) -> Markup {
     }
 }
 
-fn journeys(context: PageContext<'_>, customer: &pb::Customer, clock: &TimeFormatter) -> Markup {
+fn journeys(
+    context: PageContext<'_>,
+    customer: &pb::Customer,
+    clock: &TimeFormatter,
+    documents: &[pb::Definition],
+) -> Markup {
     let id = customer.customer_id.as_str();
     html! {
         h2 { "Journeys" }
         @if customer.enrolments.is_empty() { p.soft { "Not currently in any journey." } }
         @for one in &customer.enrolments {
             div.item {
-                p { b { (explain_link(id, "journey", &one.journey)) } " " code.soft { bdi { (one.key) } } }
+                p { b { (explain_link(id, "Journey", &one.journey, documents)) } " " code.soft { bdi { (one.key) } } }
                 p.soft {
                     "At step " bdi { (one.step) }
                     @if one.deadline.is_some() {
@@ -143,18 +151,25 @@ fn caps(caps: &[pb::CapUse]) -> Markup {
     }
 }
 
-pub(super) fn consents_and_subscriptions(customer: &pb::Customer, clock: &TimeFormatter) -> Markup {
-    let stated = customer.suppressed.iter().chain(&customer.consents).chain(&customer.subscriptions);
+pub(super) fn consents_and_subscriptions(
+    customer: &pb::Customer,
+    clock: &TimeFormatter,
+    documents: &[pb::Definition],
+) -> Markup {
+    let kinds =
+        [("Channel", &customer.suppressed), ("Purpose", &customer.consents), ("Topic", &customer.subscriptions)];
+    let stated = kinds.into_iter().flat_map(|(kind, all)| all.iter().map(move |statement| (kind, statement)));
     html! {
         section.sheet {
             h2 { "Consent and subscriptions" }
             @if stated.clone().next().is_none() {
                 p.soft { "Nothing is recorded: no consent has been given, and each topic uses its default." }
             }
-            @for pb::Statement { subject, value, time, source, .. } in stated {
+            @for (kind, pb::Statement { subject, value, time, source, .. }) in stated {
+                @let name = if subject == ALL_TOPICS { "All marketing" } else { display_name(documents, kind, subject) };
                 @let tone = if matches!(value.as_str(), "granted" | "subscribed") { "good" } else { "bad" };
                 div.item {
-                    p.apart { bdi { (subject) } span class={ "pill " (tone) } { (value) } }
+                    p.apart { bdi { (name) } span class={ "pill " (tone) } { (value) } }
                     p.soft { (clock.full(*time)) @if !source.is_empty() { " · " bdi { (source) } } }
                 }
             }
@@ -167,16 +182,18 @@ pub(super) fn consents_and_subscriptions(customer: &pb::Customer, clock: &TimeFo
 
 /// Renders forms that explain any journey or segment, including those that the customer never entered and that the
 /// timeline therefore lacks.
-fn explain_forms(customer: &str, journeys: &[String], segments: &[String]) -> Markup {
+fn explain_forms(customer: &str, documents: &[pb::Definition]) -> Markup {
+    let journeys = document_options(documents, "Journey");
+    let segments = document_options(documents, "Segment");
     html! {
         @if !journeys.is_empty() || !segments.is_empty() {
             section.sheet {
                 h2 { "Why, or why not?" }
-                @for (kind, label, ids) in [("journey", "Journey", journeys), ("segment", "Segment", segments)] {
-                    @if !ids.is_empty() {
+                @for (kind, label, options) in [("journey", "Journey", journeys), ("segment", "Segment", segments)] {
+                    @if !options.is_empty() {
                         form.question action=(PageUrl::new("why")) {
                             input type="hidden" name="customer" value=(customer);
-                            label { (label) select name=(kind) { @for id in ids { option value=(id) { (id) } } } }
+                            label { (label) select name=(kind) { @for (id, name) in options { option value=(id) { (name) } } } }
                             button aria-label={ "Explain this " (kind) } { "Explain" }
                         }
                     }

@@ -6,8 +6,9 @@ use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
+use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
-use crate::components::text::{fields, object, prose};
+use crate::components::text::{branch_label, fields, object, prose};
 use crate::components::{checks, message_status};
 use crate::page_url::PageUrl;
 
@@ -15,6 +16,8 @@ pub(super) struct TimelineView<'a> {
     pub(super) customer: &'a str,
     /// The customer's messages in their current state.
     pub(super) messages: &'a [pb::Message],
+    /// The published documents, for their names.
+    pub(super) documents: &'a [pb::Definition],
     pub(super) clock: &'a TimeFormatter,
     /// Whether routine steps and attempts are shown too.
     pub(super) shows_all: bool,
@@ -113,7 +116,7 @@ impl TimelineView<'_> {
         (self.shows_all || !is_routine).then(|| TimelineLine {
             id,
             tone,
-            text: describe_decision(self.customer, record, self.clock),
+            text: describe_decision(self.customer, record, self.documents, self.clock),
             has_links: true,
             details: checks::list(&record.checks),
         })
@@ -133,7 +136,7 @@ impl TimelineView<'_> {
                 .unwrap_or_else(|| message_status::reason(message))
         };
         let text = html! {
-            b { bdi { (first.channel) } } " " bdi { (known.map_or(&first.step, |message| &message.template)) } " "
+            b { bdi { (first.channel) } } " " bdi { (known.map_or(first.step.as_str(), |message| display_name(self.documents, "Template", &message.template))) } " "
             @if let Some(message) = known {
                 (message_status::pill(message)) " "
                 span.soft { (reason(message)) }
@@ -145,7 +148,7 @@ impl TimelineView<'_> {
             (checks::list(checks))
             p.onward {
                 a href=(PageUrl::message(self.customer, &first.send)) { "Open the message" }
-                " from " (explain_link(self.customer, "journey", &first.journey))
+                " from " (explain_link(self.customer, "Journey", &first.journey, self.documents))
             }
         };
         TimelineLine {
@@ -162,10 +165,11 @@ impl TimelineView<'_> {
 pub(in crate::pages) fn describe_decision(
     customer: &str,
     record: &pb::DecisionRecord,
+    documents: &[pb::Definition],
     clock: &TimeFormatter,
 ) -> Markup {
-    let journey = explain_link(customer, "journey", &record.journey);
-    let segment = explain_link(customer, "segment", &record.segment);
+    let journey = explain_link(customer, "Journey", &record.journey, documents);
+    let segment = explain_link(customer, "Segment", &record.segment, documents);
     let word = if record.refused_by.is_empty() { &record.reason } else { &record.refused_by };
     let reason = html! { (message_status::label(word)) @if !record.detail.is_empty() && word != "entry_where" { " (" (prose(&record.detail)) ")" } };
     html! {
@@ -181,7 +185,7 @@ pub(in crate::pages) fn describe_decision(
             },
             "step_left" => {
                 "In " (journey) ", moved from " bdi { (record.step) } " to "
-                @if record.next_step.is_empty() { "the end" } @else { bdi { (record.next_step) } } ": " bdi { (record.way) } "."
+                @if record.next_step.is_empty() { "the end" } @else { bdi { (record.next_step) } } ": " bdi { (branch_label(&record.way)) } "."
             },
             _ => (prose(&record.summary)),
         }
@@ -189,9 +193,10 @@ pub(in crate::pages) fn describe_decision(
 }
 
 /// Renders a link to the page that explains why the customer is or is not in a journey or segment.
-pub(super) fn explain_link(customer: &str, kind: &str, id: &str) -> Markup {
+pub(super) fn explain_link(customer: &str, kind: &str, id: &str, documents: &[pb::Definition]) -> Markup {
     if id == AGENT_REPLY_ID {
         return html! { "an agent" };
     }
-    html! { a href=(PageUrl::new("why").with("customer", customer).with(kind, id)) { bdi { (id) } } }
+    let page = PageUrl::new("why").with("customer", customer).with(&kind.to_lowercase(), id);
+    html! { a href=(page) { bdi { (display_name(documents, kind, id)) } } }
 }

@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::JourneyView;
-use crate::components::text::{number, spaced};
+use crate::components::text::{branch_label, number, spaced};
 
 pub(super) fn render(view: &JourneyView<'_>) -> Markup {
     let steps = &view.journey.steps;
@@ -48,8 +48,8 @@ pub(super) fn successors(step: &pb::JourneyStep) -> Vec<(&str, String)> {
         match targets.iter_mut().find(|(to, _)| *to == edge.to) {
             // The default edge needs no label, even if other edges have the same target.
             Some((_, when)) if when.is_empty() => {}
-            Some((_, when)) => *when = format!("{when}, {}", edge.when),
-            None => targets.push((&edge.to, edge.when.clone())),
+            Some((_, when)) => *when = format!("{when}, {}", branch_label(&edge.when)),
+            None => targets.push((&edge.to, branch_label(&edge.when))),
         }
     }
     targets
