@@ -16,7 +16,9 @@ use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::pages::customer::contact;
 use crate::pages::publish::PUBLISH_TIMEOUT;
-use crate::pages::{PageResponse, conversations, customers, journey, learning, proposal, publish, retry_all};
+use crate::pages::{
+    PageResponse, access, conversations, customers, journey, learning, library, proposal, publish, retry_all,
+};
 use crate::visitor::ConsoleVisitor;
 
 /// An action that a user triggers by posting a form.
@@ -62,11 +64,14 @@ pub(crate) enum FormAction {
     RetryAll,
     SetUp,
     DeleteImage,
+    DeleteSegment,
+    CreateKey,
+    RevokeKey,
     Conversation(AgentAction),
 }
 
 impl FormAction {
-    const ALL: [Self; 45] = [
+    const ALL: [Self; 48] = [
         Self::Conversation(AgentAction::Take),
         Self::Conversation(AgentAction::Release),
         Self::Conversation(AgentAction::Reply),
@@ -74,6 +79,9 @@ impl FormAction {
         Self::Conversation(AgentAction::Close),
         Self::SetUp,
         Self::DeleteImage,
+        Self::DeleteSegment,
+        Self::CreateKey,
+        Self::RevokeKey,
         Self::PauseBroadcast,
         Self::ResumeBroadcast,
         Self::CancelBroadcast,
@@ -172,6 +180,9 @@ impl FormAction {
             Self::Conversation(action) => conversations::action_metadata(action),
             Self::SetUp => ("set-up", "/baton.v1.DefinitionService/Apply", "Saved and published."),
             Self::DeleteImage => ("delete-image", "/baton.v1.ImageService/Delete", "The image is deleted."),
+            Self::DeleteSegment => ("delete-segment", "/baton.v1.DefinitionService/Delete", "The segment was deleted."),
+            Self::CreateKey => ("create-key", "/baton.admin.v1.AccessService/CreateKey", "The key was created."),
+            Self::RevokeKey => ("revoke-key", "/baton.admin.v1.AccessService/RevokeKey", "The key was revoked."),
             Self::Drop => ("drop", "/baton.v1.MessageService/Drop", "The message was dropped."),
             Self::Approve => ("approve", "/baton.v1.ApprovalService/Decide", "Approved. The journey continues."),
             Self::Reject => ("reject", "/baton.v1.ApprovalService/Decide", "Rejected. The journey continues."),
@@ -234,6 +245,9 @@ pub(crate) async fn perform(
         }
         FormAction::SetUp => Box::pin(crate::pages::start::save::save(visitor, form)).await?,
         FormAction::DeleteImage => drop(api.images().delete(pb::DeleteImageRequest { workspace, id, by }).await?),
+        FormAction::DeleteSegment => Box::pin(library::delete_segment(visitor, &id)).await?,
+        FormAction::CreateKey => return Box::pin(access::create(context, form)).await,
+        FormAction::RevokeKey => drop(api.access().revoke_key(admin::RevokeKeyRequest { by, name: id }).await?),
         FormAction::Merge => return Box::pin(merge(visitor, form)).await,
         FormAction::Erase => {
             let suppress = !form.get("suppress").is_empty();

@@ -13,6 +13,7 @@ use baton_model::access::SsoUser;
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_net::ConnectionOrigin;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
+use baton_wire::pb::admin::v1::access_service_client::AccessServiceClient;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
@@ -116,6 +117,10 @@ impl ConsoleApi {
 
     pub(crate) fn suppressions(&self) -> SuppressionServiceClient<Self> {
         SuppressionServiceClient::new(self.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
+    }
+
+    pub(crate) fn access(&self) -> AccessServiceClient<Self> {
+        AccessServiceClient::new(self.clone())
     }
 
     pub(crate) fn cluster(&self) -> ClusterServiceClient<Self> {

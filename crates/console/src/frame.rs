@@ -57,12 +57,8 @@ pub(crate) async fn badge_counts(visitor: &ConsoleVisitor) -> Vec<(NavSection, u
     let stats = stats.unwrap_or_default();
     let proposals = proposals.unwrap_or_default().len() as u64;
     let (asking, dead) = stats.rows.iter().fold((0, 0), |(asking, dead), row| (asking + row.asking, dead + row.dead));
-    vec![
-        (NavSection::Conversations, open),
-        (NavSection::Proposals, proposals),
-        (NavSection::Approvals, asking),
-        (NavSection::Failures, dead + stats.parked),
-    ]
+    let to_do = [proposals, asking, dead, stats.parked].into_iter().map(|count| u64::from(count > 0)).sum();
+    vec![(NavSection::Overview, to_do), (NavSection::Conversations, open)]
 }
 
 /// Renders a page with the navigation, for an admitted user.
@@ -83,7 +79,7 @@ pub(crate) fn page(
                 a.brand href="/console" { img src=(asset("icon.svg")) alt="" width="22" height="22"; "Baton" }
                 form.find role="search" action=(PageUrl::new("customers")) {
                     input #find type="search" name="q" value=(query) placeholder="Search"
-                        aria-label="Find a customer, order, message or document" aria-keyshortcuts="/"
+                        aria-label="Find a campaign, segment, customer, order or message" aria-keyshortcuts="/"
                         maxlength="200";
                     kbd aria-hidden="true" { "/" }
                 }
@@ -101,21 +97,28 @@ pub(crate) fn page(
 }
 
 pub(crate) fn heading(page: &ConsolePage) -> Markup {
+    let is_first_page = page.section.label() == Some(page.title.as_str());
+    let sections = if is_first_page { page.section.tabs() } else { Vec::new() };
     html! { header #heading data-region {
         div.title {
-            @if let Some(label) = page.section.label().filter(|label| *label != page.title) { a.crumb href=(page.section.address()) { (label) } }
+            @for (label, address) in page.section.crumbs(&page.title) { a.crumb href=(address) { (label) } }
             h1 { bdi { (page.title) } }
             (page.subtitle)
         }
         div.acts { (page.actions) }
+        @if !sections.is_empty() { (labelled_tabs("Pages", sections)) }
         (page.tabs)
     } }
 }
 
 /// Renders tabs from `(label, URL, is_current)`.
 pub(crate) fn tabs<'t>(tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Markup {
+    labelled_tabs("Views", tabs)
+}
+
+fn labelled_tabs<'t>(name: &str, tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Markup {
     html! {
-        nav.tabs aria-label="Views" {
+        nav.tabs aria-label=(name) {
             @for (label, address, is_current) in tabs {
                 a href=(address) aria-current=[is_current.then_some("page")] { (label) }
             }

@@ -9,6 +9,7 @@ use baton_ports::gatekeeper::FAILURE_DELAY;
 use jiff::SignedDuration;
 use maud::{Markup, html};
 
+use crate::ConsoleBackend;
 use crate::components::text::prose;
 use crate::error::ConsoleError;
 use crate::frame;
@@ -70,17 +71,17 @@ pub(crate) async fn login_page(caller: &HttpCaller, refusal: &AccessError, back:
         @match refusal {
             // No form: a key that is typed here would travel in plain text.
             AccessError::Plaintext => p { "This cluster requires TLS. Open this URL with " code { "https://" } "." },
-            AccessError::NoKey if gatekeeper.is_secured() || caller.node.single_sign_on().is_some() => (form(caller, back)),
+            AccessError::NoKey if gatekeeper.is_secured() || caller.node.single_sign_on().is_some() => (form(&*caller.node, back)),
             AccessError::NoKey => {
                 p {
                     "Without an API key, the console of an unsecured cluster is only available at an IP address or at "
                     code { "localhost" } "."
                 }
-                (form(caller, back))
+                (form(&*caller.node, back))
             },
             other => {
                 p.note.bad role="alert" { (prose(&other.to_string())) }
-                (form(caller, back))
+                (form(&*caller.node, back))
             },
         }
     };
@@ -105,9 +106,9 @@ pub(crate) fn refusal_error(refusal: &AccessError) -> ConsoleError {
     )
 }
 
-fn form(caller: &HttpCaller, back: &PageUrl) -> Markup {
+pub(crate) fn form(node: &dyn ConsoleBackend, back: &PageUrl) -> Markup {
     html! {
-        @if caller.node.single_sign_on().is_some() {
+        @if node.single_sign_on().is_some() {
             a.button.primary href=(PageUrl::new("sso").with("back", &back.to_string())) { "Log in with single sign-on" }
             p.soft { "Or use an API key:" }
         }
@@ -115,10 +116,10 @@ fn form(caller: &HttpCaller, back: &PageUrl) -> Markup {
             input type="hidden" name="back" value=(back);
             label { "Your name" input name="name" autocomplete="username" maxlength=(NAME_CHARS_MAX) autofocus; }
             label { "API key" input name="key" type="password" autocomplete="current-password" required; }
-            button.primary[caller.node.single_sign_on().is_none()] { "Log in" }
+            button.primary[node.single_sign_on().is_none()] { "Log in" }
         }
         p.soft {
-            "An administrator can create an API key for you with " code { "baton key create NAME --role approver" }
+            "An administrator can create an API key for you under Settings, or with " code { "baton key create NAME --role approver" }
             ". Your actions are recorded with your name and the name of the API key."
         }
     }

@@ -1,5 +1,6 @@
 //! The pages, one file each. A page depends only on its URL and on the API's responses.
 
+pub(crate) mod access;
 mod approvals;
 pub(crate) mod audience;
 mod audit;
@@ -104,6 +105,7 @@ pub(crate) fn show<'a>(
         "edit" => editor::show(context).boxed(),
         "panel" => editor::panels::show(context).boxed(),
         "integrations" => integrations::show(context).boxed(),
+        "access" => access::show(context).boxed(),
         "contact" => customer::contact::show(context).boxed(),
         "journey" => journey::show(context).boxed(),
         "versions" => versions::show(context).boxed(),

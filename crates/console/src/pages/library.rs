@@ -4,9 +4,10 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use tonic::Status;
 
+use super::publish::PUBLISH_TIMEOUT;
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
-use crate::api::ConsoleApi;
+use crate::api::{ConsoleApi, display_name, with_timeout};
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::scan::table;
@@ -15,7 +16,8 @@ use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::visitor::ConsoleVisitor;
 
-pub(super) async fn show(PageContext { visitor, page: address }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
+    let PageContext { visitor, page: address } = context;
     let api = &visitor.api;
     let mut sizes = Vec::new();
     let (kind, column) = match address.page.as_str() {
@@ -40,13 +42,36 @@ pub(super) async fn show(PageContext { visitor, page: address }: PageContext<'_>
             None if section == NavSection::Policies => (document.kind),
             None => (document.version),
         } }
-        td.soft { (TimeFormatter::UTC.full(document.publish_time)) }
+        td.soft {
+            (TimeFormatter::UTC.full(document.publish_time))
+            @if section == NavSection::Segments { " " (delete_form(context, &document.id)) }
+        }
     } } };
     Ok(page(
         visitor,
         kind,
         html! { (drafts) div.sheet { @if rows.0.is_empty() { (empty(kind)) } @else { (table(&["Name", column, "Published"], &rows)) } } },
     ))
+}
+
+fn delete_form(context: PageContext<'_>, segment: &str) -> Markup {
+    let terms =
+        html! { p.hint { "Its customers stay. A segment cannot be deleted while something published uses it." } };
+    context.confirmed(FormAction::DeleteSegment, &[("id", segment)], "Delete", &terms)
+}
+
+/// The API refuses to delete a segment that is in use too, but its error has ids and positions instead of names.
+pub(crate) async fn delete_segment(visitor: &ConsoleVisitor, id: &str) -> Result<(), Status> {
+    let name = format!("Segment/{id}");
+    let users = visitor.api.dependents(&name).await?;
+    if !users.is_empty() {
+        let names: Vec<_> =
+            users.iter().map(|user| format!("“{}”", display_name(&users, &user.kind, &user.id))).collect();
+        let advice = "First archive each of these, or remove the segment from it";
+        return Err(Status::failed_precondition(format!("The segment is in use. {advice}: {}.", names.join(", "))));
+    }
+    let request = pb::DeleteDefinitionsRequest { names: vec![name], by: visitor.name.clone(), ..Default::default() };
+    visitor.api.definitions().delete(with_timeout(PUBLISH_TIMEOUT, request)).await.map(drop)
 }
 
 /// A list, with the button that adds to it.
@@ -125,6 +150,6 @@ pub(crate) async fn used_by(api: &ConsoleApi, name: &str) -> Result<Markup, Stat
     Ok(html! { section #users.sheet {
         h2 { "Used by" }
         @if users.is_empty() { p.soft { "No published document uses it." } }
-        @for pb::Definition { kind, id, .. } in &users { p.record { a href=(PageUrl::published(kind, id)) { bdi { (id) } } span.soft { (kind) } } }
+        @for pb::Definition { kind, id, .. } in &users { p.record { a href=(PageUrl::published(kind, id)) { bdi { (display_name(&users, kind, id)) } } span.soft { (kind) } } }
     } })
 }

@@ -64,7 +64,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     } };
     let is_new = now.is_ok_and(|now| !super::start::has_sent(&now));
     let actions = html! { @if is_new { a.button.primary href=(PageUrl::new("start")) { "First steps" } } };
-    Ok(ConsolePage { subtitle: about, actions, ..ConsolePage::new(NavSection::Overview, "Overview", body).live() })
+    Ok(ConsolePage { subtitle: about, actions, ..ConsolePage::new(NavSection::Overview, "Home", body).live() })
 }
 
 fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
@@ -105,12 +105,12 @@ fn todo_list(now: &pb::StatsResponse, proposals: &[pb::Proposal]) -> Markup {
         ("Parked customers", "parked", now.parked),
     ];
     let lines = html! {
-        @for (name, page, count) in lists { @if count > 0 { p.count { a href=(PageUrl::new(page)) { (name) } span.num { (number(count)) } } } }
+        @for (name, page, count) in lists { p.count { a href=(PageUrl::new(page)) { (name) } span.num { (number(count)) } } }
         @for row in now.rows.iter().filter(|row| row.stuck > 0) {
             p.count { a href=(PageUrl::journey(&row.journey)) { "Stuck in " bdi { (row.journey) } } span.num { (number(row.stuck)) } }
         }
     };
-    html! { section.sheet { h2 { "To do" } @if lines.0.is_empty() { p.soft { "Nothing needs attention." } } (lines) } }
+    html! { section.sheet { h2 { "To do" } (lines) } }
 }
 
 fn deferred_messages(rows: &[pb::Figures]) -> Markup {
