@@ -12,8 +12,11 @@ use tests::curl::{CurlResponse, curl};
 use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, track};
 
 /// Every page except those for a single message, with the actions that it has forms for.
-const PAGES: [(&str, &str); 20] = [
-    ("customers", ""),
+const PAGES: [(&str, &str); 23] = [
+    ("customers", "add-tag"),
+    ("customers?edit=ada", "edit-customer"),
+    ("customers?add=1", "add-customer"),
+    ("access", "create-key revoke-key"),
     ("customer?id=ada", "end pause"),
     ("contact?id=ada", "merge erase export correct unsubscribe"),
     ("new?kind=Segment", "create"),
@@ -85,11 +88,16 @@ async fn console_permissions_match_the_api_for_each_role() {
         (
             "admin",
             acts,
-            "hold release publish rest balance apply cancel erase export correct unsubscribe lift create archive roll-out",
+            "hold release publish rest balance apply cancel erase export correct unsubscribe lift create archive roll-out \
+             add-tag edit-customer add-customer create-key revoke-key",
         ),
-        ("approver", acts, "export correct unsubscribe lift"),
-        ("operator", support, "hold release rest balance apply cancel export correct unsubscribe lift"),
-        ("author", "", "hold release publish create archive roll-out"),
+        ("approver", acts, "export correct unsubscribe lift add-tag edit-customer"),
+        (
+            "operator",
+            support,
+            "hold release rest balance apply cancel export correct unsubscribe lift add-tag edit-customer add-customer",
+        ),
+        ("author", "", "hold release publish create archive roll-out add-customer"),
         ("privacy", "", "erase export"),
         ("read", "", ""),
     ] {
@@ -319,6 +327,9 @@ async fn an_open_cluster_needs_no_login_and_serves_no_page_of_another_site() {
         ("journey", 400),
         ("journey?id=nothing", 404),
         ("audit?until=then", 400),
+        ("customers?status=a", 400),
+        ("customers?edit=nobody", 404),
+        ("access", 200),
         ("journeys", 200),
         ("publish", 200),
     ] {
@@ -361,10 +372,8 @@ async fn operator_sees_pending_work_and_changes_before_a_node_failure() {
     let mut fixture = ConsoleFixture::start(3).await;
     let operator =
         Session::sign_in(&fixture, &fixture.admin.run("key create ops --role operator").await).await.unwrap();
-    let counts = [("Approvals", 3), ("Failures", 3)];
-    let has_counts = |page: &String| {
-        counts.iter().all(|(list, count)| page.contains(&format!("{list} <span class=\"pill wait\">{count}</span>")))
-    };
+    // There are approvals, failed deliveries and a parked customer.
+    let has_counts = |page: &String| page.contains("Home <span class=\"pill wait\">3</span>");
     eventually("the navigation has them", async || {
         Some(operator.request("publish", &[]).await.body).filter(has_counts)
     })

@@ -2,6 +2,7 @@
 
 mod blocks;
 mod browser_view;
+mod by_hand;
 mod checks;
 mod contacts;
 mod repeated_imports;

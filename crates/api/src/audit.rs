@@ -30,5 +30,5 @@ pub(crate) async fn audit_export<Q>(
     subject: String,
 ) -> Result<(), RpcError> {
     let Some(by) = AuditActor::from_credential(request) else { return Ok(()) };
-    Ok(system.record_paged_audit(AuditedCall::new(action, &by), subject).await?)
+    Ok(system.record_paged_audit(AuditedCall::new(action, &by), subject, "exported").await?)
 }

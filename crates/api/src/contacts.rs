@@ -122,7 +122,10 @@ impl ContactService {
             if self.0.customers.readiness.disk_is_low() {
                 return Err(ClusterError::unavailable("the disk is almost full").into());
             }
-            self.0.system.record_paged_audit(AuditedCall::new("customer import", by), request.name.clone()).await?;
+            self.0
+                .system
+                .record_paged_audit(AuditedCall::new("customer import", by), request.name.clone(), "imported")
+                .await?;
         }
         // First, so that no contact is ever subscribed without their opt-out.
         let opt_outs = matches.iter().flat_map(|one| Self::stated_opt_outs(&one.parsed, &request)).collect();

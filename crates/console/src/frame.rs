@@ -79,7 +79,7 @@ pub(crate) fn page(
                 a.brand href="/console" { img src=(asset("icon.svg")) alt="" width="22" height="22"; "Baton" }
                 form.find role="search" action=(PageUrl::new("customers")) {
                     input #find type="search" name="q" value=(query) placeholder="Search"
-                        aria-label="Find a campaign, segment, customer, order or message" aria-keyshortcuts="/"
+                        aria-label="Find a campaign, customer, order or message" aria-keyshortcuts="/"
                         maxlength="200";
                     kbd aria-hidden="true" { "/" }
                 }

@@ -36,6 +36,7 @@ const LISTINGS: &[&str] = &[
     "customer explain ada --journey cart-reminder",
     "customer find cleo@new.example",
     "customer get ben",
+    "customer list --status subscribed --segment subscribers",
     "customer merge --subscribers --dry-run",
     "customer timeline ben",
     "erasure list",

@@ -66,10 +66,15 @@ pub(crate) async fn repair_failed_messages(company: &mut Company) {
     company.act("MessageService/Resend", resend).await;
 }
 
-/// Cleo has a new address, Dev and Eva want fewer messages, and Ben turns out to have a second account.
+/// Cleo has a new address and brings a neighbour to a tasting, Dev and Eva want fewer messages, and Ben turns out to
+/// have a second account.
 pub(crate) async fn tidy_up_customers(company: &mut Company) {
     let address = json!({"customer_id": "cleo", "email": "cleo@new.example", "reason": "moved", "request_id": "1"});
     company.act("CustomerService/UpdateContact", address).await;
+    company.cli.run("customer add neighbour@example.com --tag tasting").await;
+    company.cli.run("customer edit cleo --add-tag tasting --trait favourite_tea=Sencha").await;
+    let tagged = company.cli.run("customer list --tag tasting").await;
+    assert!(tagged.lines().count() == 3 && tagged.contains("cleo@new.example"), "{tagged}");
     company
         .act("JourneyService/EndJourney", json!({"customer_id": "dev", "journey": "welcome", "reason": "asked"}))
         .await;

@@ -84,7 +84,7 @@ async function aBroadcastIsPausedCorrectedAndResumed() {
   await setText(page, "Right");
   await sees(page, "It has finished.");
   await publish(page);
-  await follow(page, "Failures");
+  await page.goto(new URL("dead", page.url()).href);
   await follow(page, "Render errors");
   await sees(page, "has no value for customer");
   await look(page);

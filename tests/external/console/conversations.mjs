@@ -66,8 +66,7 @@ async function anAgentAnswersAndCloses() {
   const page = await open();
   const text = page.getByLabel("Text", { exact: true });
   await page.goto(`http://${http}/console/approvals`);
-  await sees(page, "What a disgrace");
-  assert.equal(await page.getByRole("button", { name: "Approve" }).count(), 0);
+  await sees(page, "No pending approvals");
   await follow(page, "Conversations 1");
   await follow(page, /Ada.*Handed over frustrated/);
   await sees(page, "Waiting: 1 message");

@@ -183,7 +183,7 @@ async function aReaderOrdersAndTheRevenueIsReported() {
   await reader.waitForURL(/\/view\//);
   await sees(reader, "Hello Ada");
   await page.goto(root);
-  await sees(page.locator("h1"), "Overview");
+  await sees(page.locator("h1"), "Home");
 }
 
 async function aVisitorSignsUpAndIsWelcomed() {

@@ -34,7 +34,7 @@ async function aSupportAgentAsksWhy() {
   await follow(page, "Customers");
   await page.locator("tbody tr").nth(49).waitFor();
   await look(page);
-  await follow(page, "Continue searching");
+  await follow(page, "Show more");
   await page.locator("tbody tr").nth(99).waitFor();
   const customers = await page.locator("tbody tr").allInnerTexts();
   assert.equal(new Set(customers).size, customers.length);
@@ -77,7 +77,7 @@ async function aSupportAgentAsksWhy() {
 
 const PAGES = `overview insights learning proposals journeys journey?id=habit&step=ask journey?id=habit&view=list versions?id=habit audience?journey=habit&step=ask customers customer?id=ada
   why?customer=ada&journey=refund messages approvals dead parked publish publish?kind=Journey&id=habit cluster plan audit
-  contact?id=ada edit?draft=Journey/habit&step=ask integrations`.split(/\s+/);
+  contact?id=ada edit?draft=Journey/habit&step=ask integrations customers?edit=ada customers?add=1 access`.split(/\s+/);
 
 async function aMarketerAsksWhetherItWorks() {
   const page = await open();
@@ -160,6 +160,7 @@ async function twoAuthorsEditOneJourney() {
   await look(page);
 
   // Files as Windows saves them: with a byte-order mark, in UTF-16, and with CRLF line endings.
+  await follow(page, "Settings");
   await follow(page, "Documents");
   const template = (id) => `\ufeffkind: Template\r\nid: ${id}\r\ntext: Grüße\r\n`;
   const files = [["a.yaml", template("a"), "utf8"], ["b.yaml", template("b"), "utf16le"], ["c.yaml", "text: Grüße", "latin1"]];
@@ -229,6 +230,7 @@ async function textsStayTexts() {
   await find(page, "hyperlink");
   await sees(page.locator("tbody"), note);
   await follow(page, name);
+  await follow(page, "Timeline and messages");
   await page.locator("#life").waitFor();
   assert.equal(await page.title(), `${name} · Baton`);
   for (const text of odd) await sees(page, text);
@@ -279,7 +281,7 @@ async function whatWaitsIsDecided() {
   await sees(before, "This is the new message.");
   assert.equal(new URL(before.url()).searchParams.get("id"), new URL(page.url()).searchParams.get("id"));
 
-  await follow(page, "Approvals");
+  await page.goto(`${troubles}/approvals`);
   await page.locator("article").nth(2).waitFor();
   const card = (customer) => page.locator("article", { has: page.getByRole("link", { name: customer, exact: true }) });
   await card("ada").getByLabel("Reason").fill("The parcel is back");
@@ -296,7 +298,11 @@ async function whatWaitsIsDecided() {
     await sees(page.locator("#life"), new RegExp(`Left the journey \\w+: .*${end}`));
   }
 
-  await follow(page, "Failures");
+  await find(page, "gift");
+  await sees(page.locator("#steps"), "condition 1");
+
+  await page.goto(`${troubles}/dead`);
+  await sees(page.locator("tr", { hasText: "Ada" }), "out of attempts");
   await withReason(page.locator("tr", { hasText: "Ada" }), "Retry", "The app is back");
   await sees(page, "The message will be retried.");
   await press(page.locator("tr", { hasText: "Ben" }), "Drop");
@@ -306,7 +312,7 @@ async function whatWaitsIsDecided() {
   await withReason(review, "End journey", "He wants no review");
   await review.waitFor({ state: "detached" });
 
-  await follow(page, "Failures");
+  await page.goto(`${troubles}/dead`);
   await follow(page, "Parked customers");
   await press(page.locator("tr", { hasText: "cleo" }), "Try again");
   await sees(page, "No parked customers");
@@ -360,6 +366,7 @@ async function aMarketerAsksWhatPays() {
 async function aMarketerAsksWhatIsLearned() {
   const page = await open();
   await page.goto(demo);
+  await follow(page, "Insights");
   await follow(page, "Learning");
   const split = page.locator("section", { hasText: "promo/discount" });
   await sees(split, "Baton uses the weights in the document.");
@@ -408,11 +415,131 @@ async function anAssistantProposesAndAPersonApproves() {
   assert.match(await page.locator("textarea").first().inputValue(), /for: 25d/);
 }
 
+async function aMarketerTendsTheList() {
+  const page = await logIn("admin", "publish");
+  await page.locator("textarea").fill(`{kind: Purpose, id: marketing, legal_basis: consent}
+---
+{kind: Topic, id: news, name: Newsletter, default: unsubscribed}
+---
+{kind: Segment, id: s1, name: Tea tasters, rule: "'tasting' in customer.traits.tags"}
+---
+{kind: Segment, id: s2, name: Keen tasters, rule: {segment: s1}}`);
+  await press(page, "Check");
+  await press(page, "Publish");
+  await sees(page, /Published\./);
+  const menu = await page.locator("#menu li").allInnerTexts();
+  assert.equal(menu.map((entry) => entry.split(/\s/)[0]).join(" "), "Home Conversations Insights Broadcasts Journeys Customers Segments Settings Cluster");
+
+  const panel = page.locator("#panel");
+  const field = (name) => panel.getByLabel(name, { exact: true });
+  const row = (name) => page.locator("tbody tr", { hasText: name });
+  const submit = (name) => Promise.all([page.waitForEvent("load"), press(page, name)]);
+  async function add(email, name, hasAgreed) {
+    await follow(page, "Add a customer");
+    await panel.getByRole("heading", { name: "Add a customer" }).waitFor();
+    await field("Email").fill(email);
+    await field("First name").fill(name);
+    await panel.getByLabel("They agreed to Newsletter").setChecked(hasAgreed);
+    await submit("Add");
+  }
+  await follow(page, "Customers");
+  await add("finn@example.org", "Finn", false);
+  await panel.getByText("Subscribe…").click();
+  await submit("Subscribe");
+  await sees(row("Finn"), /^Subscribed$/);
+  await withReason(panel, "Unsubscribe", "He asked");
+  await sees(row("Finn"), /^Unsubscribed$/);
+  await add("Finn@example.org", "Someone", true);
+  await sees(panel, "nothing has changed");
+  await sees(row("Finn"), /^Unsubscribed$/);
+  await add("greta@example.org", "Greta", true);
+  await sees(panel, "Agreed to marketing email");
+
+  // A colleague saves another field while this form is open.
+  const colleague = await page.context().newPage();
+  await colleague.goto(page.url());
+  await colleague.getByLabel("Last name").fill("Grün");
+  await press(colleague, "Save");
+  await sees(colleague, "The changes are saved.");
+  await field("Add a tag").fill("VIP, green");
+  await panel.getByText("Add a detail").click();
+  await field("Name of the detail").fill("Birthday");
+  await field("Value").fill("03/24/1990");
+  await field("Email").fill("ada@example.org");
+  await submit("Save");
+  await sees(panel, "year-month-day");
+  await field("Value").fill("1990-03-24");
+  await submit("Save");
+  await sees(panel, "Enter a reason");
+  await panel.getByLabel("Reason for replacing").fill("A typo");
+  await submit("Save");
+  await sees(panel, "already has");
+  await field("Email").fill("greta@example.net");
+  await submit("Save");
+  assert.match(await row("Greta").innerText(), /Greta Grün\s+greta@example.net\s+Subscribed.*VIP\s+green/s);
+  assert.equal(await field("Birthday").getAttribute("type"), "date");
+
+  for (const name of ["Greta Grün", "Finn"]) await page.getByLabel(`Select ${name}`).check();
+  await sees(page, "2 selected");
+  await page.getByLabel("Tag for the selection").fill("tasting");
+  await submit("Add tag");
+  await follow(row("Finn"), "Finn");
+  await sees(panel, "Opted out");
+  await follow(row("Greta"), "Greta");
+  await field("Remove VIP").check();
+  await submit("Save");
+  assert.deepEqual(await row("Greta").locator(".word").allInnerTexts(), ["green", "tasting"]);
+  await page.getByLabel("Segment", { exact: true }).selectOption("Tea tasters");
+  await page.waitForURL(/segment=s1/);
+  assert.equal(await page.locator("tbody tr").count(), 2);
+  await follow(row("Greta"), "Greta");
+  await sees(panel, "Agreed to marketing email");
+  await look(page, "customers");
+  await page.getByLabel("Status", { exact: true }).selectOption("Bounced");
+  await follow(page, "Clear filters");
+
+  await find(page, "tea TAST");
+  await follow(page.locator("#documents"), "Tea tasters");
+  await sees(page.locator("#users"), "Keen tasters");
+  for (const [name, outcome] of [["Tea tasters", "remove the segment from it: “Keen tasters”"], ["Keen tasters", "The segment was deleted."]]) {
+    await follow(page.locator("#menu"), "Segments");
+    await row(name).getByText("Delete…").click();
+    await press(row(name), "Delete");
+    await sees(page, outcome);
+  }
+  assert.equal(await row("Keen tasters").count(), 0);
+}
+
+async function anAdminInvitesAColleague() {
+  const page = await logIn("admin", "overview");
+  await follow(page, "Settings");
+  await follow(page, "Access");
+  await page.getByLabel("Name of the key").fill("mara@shop.example");
+  await press(page, "Create key");
+  await sees(page, "Choose at least one role.");
+  await page.getByLabel("Writes and sends campaigns").check();
+  await press(page, "Create key");
+  keys.mara = await page.locator("#secret").innerText();
+  await look(page);
+  const colleague = await logIn("mara", "access");
+  await sees(colleague, "API key mara@shop.example · author");
+  await sees(colleague, "You need the admin role");
+  await page.goto(`${troubles}/access`);
+  assert.ok(!(await page.content()).includes(keys.mara));
+  const row = page.locator("tr", { hasText: "mara@shop.example" });
+  await row.getByText("Revoke…").click();
+  await press(row, "Revoke");
+  await sees(page, "The key was revoked.");
+  await colleague.reload();
+  await sees(colleague, "it was revoked");
+}
+
 const everyRoleSeesEveryPage = Object.keys(keys).map((role) => aRoleSeesEveryPage.bind(null, role));
 const STORIES = [
   aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, ...everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
   twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer, aSupportAgentMergesTwoCustomers,
-  aMarketerAsksWhatPays, aMarketerAsksWhatIsLearned, anAssistantProposesAndAPersonApproves,
+  aMarketerAsksWhatPays, aMarketerAsksWhatIsLearned, anAssistantProposesAndAPersonApproves, aMarketerTendsTheList,
+  anAdminInvitesAColleague,
 ];
 
 await run(STORIES);

@@ -33,7 +33,7 @@ async function command(page, name, menu) {
 }
 
 async function create(page, kind, name, starter, template) {
-  await follow(page, `${kind}s`);
+  await follow(page.locator("#menu"), kind === "Template" ? "Settings" : `${kind}s`);
   await visit(page, `New ${kind.toLowerCase()}`);
   await field(page, "Name").fill(name);
   if (starter) await page.getByLabel(starter).check();
@@ -90,7 +90,7 @@ async function aWelcomeJourneyIsBuiltAndApproved() {
   assert.deepEqual(recipients("Welcome, Greta"), ["mara@shop.example"]);
   await look(page);
   await visit(page, "Back to the journey");
-  await visit(page, "Settings");
+  await Promise.all([page.waitForEvent("load"), follow(page.locator("header"), "Settings")]);
   await look(page);
   await visit(page, "Simulate");
   await sees(page.locator(".decisions"), "Entered the journey");
@@ -170,6 +170,7 @@ async function aBouncedReceiptIsFixed() {
     await sees(page.locator("tbody"), "Greta Müller-Weiß");
   }
   await follow(page, "Greta");
+  await follow(page, "Timeline and messages");
   await follow(page, "Check the address");
   await page.getByText("Correct the email address…").click();
   await field(page, "New email address").fill("greta@gmail.example");
@@ -557,7 +558,7 @@ async function theOtherPagesAreLookedAt() {
   await look(page);
   await page.setViewportSize({ width: 360, height: 700 });
   await press(page, "Menu and search");
-  await visit(page, "Templates");
+  await visit(page, "Settings");
   await page.goto(`${root}/journey?id=offer&version=1`);
   const entry = await page.locator(".picture a rect").first().boundingBox();
   assert.ok(entry.x >= 0 && entry.x + entry.width <= 360, JSON.stringify(entry));

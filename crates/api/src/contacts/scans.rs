@@ -48,7 +48,10 @@ impl ContactService {
     ) -> Result<pb::UndoContactImportResponse, RpcError> {
         let name = import_name(&request.name)?;
         if request.page_token.is_empty() {
-            self.0.system.record_paged_audit(AuditedCall::new("customer undo import", by), name.clone()).await?;
+            self.0
+                .system
+                .record_paged_audit(AuditedCall::new("customer undo import", by), name.clone(), "undone")
+                .await?;
         }
         let context: EncodedFields =
             [(IMPORTED.to_owned(), Value::Bool(true)), (UNDONE_IMPORT.to_owned(), Value::from(name.as_str()))]

@@ -20,7 +20,7 @@ pub(crate) fn zone_options(chosen: &str) -> Markup {
     let mut zones: Vec<_> = all.available().map(|zone| zone.to_string()).filter(|zone| zone.contains('/')).collect();
     zones.sort();
     zones.insert(0, "UTC".to_owned());
-    if !zones.iter().any(|zone| zone == chosen) {
+    if !chosen.is_empty() && !zones.iter().any(|zone| zone == chosen) {
         zones.push(chosen.to_owned());
     }
     html! { @for zone in &zones { option value=(zone) selected[zone == chosen] { (zone) } } }

@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::publish::PUBLISH_TIMEOUT;
 use super::{ConsolePage, NavSection};
@@ -60,18 +60,21 @@ fn delete_form(context: PageContext<'_>, segment: &str) -> Markup {
     context.confirmed(FormAction::DeleteSegment, &[("id", segment)], "Delete", &terms)
 }
 
-/// The API refuses to delete a segment that is in use too, but its error has ids and positions instead of names.
+/// If the segment is in use, the error names its users, which the API's error knows only by id.
 pub(crate) async fn delete_segment(visitor: &ConsoleVisitor, id: &str) -> Result<(), Status> {
     let name = format!("Segment/{id}");
-    let users = visitor.api.dependents(&name).await?;
-    if !users.is_empty() {
-        let names: Vec<_> =
-            users.iter().map(|user| format!("“{}”", display_name(&users, &user.kind, &user.id))).collect();
-        let advice = "First archive each of these, or remove the segment from it";
-        return Err(Status::failed_precondition(format!("The segment is in use. {advice}: {}.", names.join(", "))));
+    let by = visitor.name.clone();
+    let request = pb::DeleteDefinitionsRequest { names: vec![name.clone()], by, ..Default::default() };
+    let Err(refusal) = visitor.api.definitions().delete(with_timeout(PUBLISH_TIMEOUT, request)).await else {
+        return Ok(());
+    };
+    let users = visitor.api.dependents(&name).await.unwrap_or_default();
+    if users.is_empty() || !matches!(refusal.code(), Code::InvalidArgument | Code::FailedPrecondition) {
+        return Err(refusal);
     }
-    let request = pb::DeleteDefinitionsRequest { names: vec![name], by: visitor.name.clone(), ..Default::default() };
-    visitor.api.definitions().delete(with_timeout(PUBLISH_TIMEOUT, request)).await.map(drop)
+    let names: Vec<_> = users.iter().map(|user| format!("“{}”", display_name(&users, &user.kind, &user.id))).collect();
+    let advice = "First archive each of these, or remove the segment from it";
+    Err(Status::failed_precondition(format!("The segment is in use. {advice}: {}.", names.join(", "))))
 }
 
 /// A list, with the button that adds to it.

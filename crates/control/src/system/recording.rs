@@ -43,9 +43,14 @@ impl SystemGroup {
         self.forward_to_leader(SystemWrite::Audit(pb::SupportAction { action, by, subject, reason: detail })).await
     }
 
-    /// Audits a paginated export, unless this node has recently audited the same one. Call it for every page, because a
-    /// client can skip the first.
-    pub async fn record_paged_audit(&self, call: AuditedCall, subject: String) -> Result<(), ClusterError> {
+    /// Audits a paginated export or import, unless this node has recently audited the same one. Call it for every page,
+    /// because a client can skip the first.
+    pub async fn record_paged_audit(
+        &self,
+        call: AuditedCall,
+        subject: String,
+        detail: &str,
+    ) -> Result<(), ClusterError> {
         let key = [call.by.clone(), call.action.clone(), subject.clone()];
         let recent = || {
             let mut recent = self.audited_exports.lock().unwrap_or_else(PoisonError::into_inner);
@@ -55,7 +60,7 @@ impl SystemGroup {
         if recent().contains_key(&key) {
             return Ok(());
         }
-        self.record_audit(call, subject, "exported".to_owned()).await?;
+        self.record_audit(call, subject, detail.to_owned()).await?;
         let mut recent = recent();
         if recent.len() < AUDITED_EXPORTS_MAX {
             recent.insert(key, Instant::now());

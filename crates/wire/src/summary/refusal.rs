@@ -33,7 +33,7 @@ pub(super) fn why_not_sent(reason: &Reason, checks: &[CheckRecord]) -> String {
         ReasonCode::SuppressionList => format!("on the suppression list: {seen}"),
         ReasonCode::Erased => "the customer was erased".to_owned(),
         ReasonCode::MaxDefer => "the message was deferred for too long".to_owned(),
-        ReasonCode::Guard => with_rule_reason("the message's guard is false", check),
+        ReasonCode::Guard => with_rule_reason("the condition for sending it was not met", check),
         ReasonCode::Provider => format!("the provider rejected it: {seen}"),
         ReasonCode::ExitRule | ReasonCode::Completed => format!("the customer had left the journey: {seen}"),
         // Without its backticks, the expression that failed would read as part of the sentence.

@@ -4,6 +4,7 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::{RejectedForm, composer, labels, name};
+use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::message_status;
@@ -33,6 +34,7 @@ pub(super) async fn show(
         .timeline(pb::TimelineRequest { customer_id: id.to_owned(), ..Default::default() })
         .await?
         .into_inner();
+    let segments = visitor.api.documents("Segment").await?;
     let conversation = thread.conversation.clone().unwrap_or_default();
     let clock = TimeFormatter::for_customer(&customer);
     let is_paused = conversation.pauses
@@ -72,7 +74,7 @@ pub(super) async fn show(
                 a href=(other_page("")) { "Back to the latest" }
             }
         }
-        (customer_summary(&customer, &thread, &timeline.entries, &clock))
+        (customer_summary(&customer, &thread, &timeline.entries, &segments, &clock))
     })
 }
 
@@ -126,6 +128,7 @@ fn customer_summary(
     customer: &pb::Customer,
     thread: &pb::Thread,
     timeline: &[pb::TimelineEntry],
+    segments: &[pb::Definition],
     clock: &TimeFormatter,
 ) -> Markup {
     let events = timeline.iter().filter_map(|entry| Some((entry.time, entry.event.as_ref()?)));
@@ -142,7 +145,8 @@ fn customer_summary(
                     @for route in &thread.routes { dt { bdi { (route.channel) } } dd { bdi { (route.address) } } }
                     dt { "Local time" } dd { (clock.now(customer.time)) }
                     @if !customer.segments.is_empty() {
-                        dt { "Segments" } dd { @for one in &customer.segments { bdi { (one.segment) } " " } }
+                        dt { "Segments" }
+                        dd { @for one in &customer.segments { p { bdi { (display_name(segments, "Segment", &one.segment)) } } } }
                     }
                 }
                 (fields(&object(thread.payload.as_ref(), "")))

@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 
 use super::{MESSAGES_MAX, merge, suspension_notice, tab_page};
 use crate::actions::{FormAction, send_again};
-use crate::api::ConsoleApi;
+use crate::api::{ConsoleApi, display_name};
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::message_status;
@@ -51,9 +51,10 @@ pub(in crate::pages) async fn show(context: PageContext<'_>) -> Result<ConsolePa
         page_size: MESSAGES_MAX,
         ..Default::default()
     });
-    let (customer, messages, topics, channels) = futures::try_join!(
+    let (customer, messages, purposes, topics, channels) = futures::try_join!(
         api.customer(id),
         listed,
+        api.documents("Purpose"),
         documents_of_kind(api, "Topic"),
         documents_of_kind(api, "Channel")
     )?;
@@ -80,7 +81,7 @@ pub(in crate::pages) async fn show(context: PageContext<'_>) -> Result<ConsolePa
             div {
                 section #addresses.sheet { h2 { "Addresses" } @for address in addresses { (address) } }
                 @if !failed.is_empty() { section.sheet { h2 { "Failed messages" } @for message in failed { (contact.failure(message)) } } }
-                (contact.subscriptions(&topics))
+                (contact.subscriptions(&topics, &purposes))
             }
             aside aria-label="Identity and personal data" { (contact.identity()) }
         }
@@ -301,7 +302,7 @@ impl ContactPage<'_> {
         } }
     }
 
-    fn subscriptions(&self, topics: &[Value]) -> Markup {
+    fn subscriptions(&self, topics: &[Value], purposes: &[pb::Definition]) -> Markup {
         let final_word = html! { p.hint { "Only the customer can undo this." } };
         let everything = html! { p.hint { "This covers every channel, and future topics too. Receipts are still sent." } (final_word) };
         let row = |what, id: &str, name: &str, state: &str, details: &Markup| {
@@ -341,7 +342,7 @@ impl ContactPage<'_> {
                 (row(
                     "purpose",
                     &consent.subject,
-                    &format!("Consent to {}", consent.subject),
+                    &format!("Consent to {}", display_name(purposes, "Purpose", &consent.subject)),
                     &consent.value,
                     &self.origin(consent),
                 ))

@@ -183,6 +183,10 @@ pub(in crate::pages) fn describe_decision(
             "send" if record.fate == "deferred" && record.next.is_some() => {
                 bdi { (record.channel) } " " bdi { (record.step) } " deferred until " (clock.full(record.next)) ": " (reason)
             },
+            "send" if matches!(record.fate.as_str(), "dead" | "guard_false") => {
+                bdi { (record.channel) } " " bdi { (record.step) } " not sent: " (message_status::label(&record.fate))
+                @if !record.detail.is_empty() { " (" (prose(&record.detail)) ")" }
+            },
             "step_left" => {
                 "In " (journey) ", moved from " bdi { (record.step) } " to "
                 @if record.next_step.is_empty() { "the end" } @else { bdi { (record.next_step) } } ": " bdi { (branch_label(&record.way)) } "."

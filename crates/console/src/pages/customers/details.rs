@@ -3,8 +3,6 @@
 //! Each input comes with its original value. Only what the user has changed is written, so a form that has been open
 //! for a while overwrites nothing else.
 
-use std::collections::BTreeSet;
-
 use axum::http::StatusCode;
 use baton_files::contacts::ContactField;
 use baton_wire::pb::v1 as pb;
@@ -16,6 +14,7 @@ use serde_json::{Map, Value};
 use crate::api::ConsoleApi;
 use crate::components::forms::{input_name, inputs_of_kind};
 use crate::components::text::spaced;
+use crate::components::time_zones::zone_options;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 
@@ -43,16 +42,12 @@ impl TraitInputs<'_> {
 
     pub(super) fn time_zone(&self) -> Markup {
         let chosen = self.shown(TIME_ZONE);
-        let known = jiff::tz::TimeZoneDatabase::bundled();
-        let mut zones: BTreeSet<_> =
-            known.available().map(|zone| zone.to_string()).filter(|it| it.contains('/')).collect();
-        zones.extend(["UTC".to_owned(), chosen.clone()]);
         html! { label {
             "Time zone"
             (self.original(TIME_ZONE))
             select name=(input_name(NEW, TIME_ZONE)) {
-                @if !chosen.is_empty() { option value="" { "Not known" } }
-                @for zone in zones { option value=(zone) selected[zone == chosen] { (if zone.is_empty() { "Not known" } else { &zone }) } }
+                option value="" { "Not known" }
+                (zone_options(&chosen))
             }
         } }
     }

@@ -35,6 +35,7 @@ pub(super) fn toolbar(typed: &PageUrl) -> Markup {
         input name="tags" value=(typed.get("tags")) list="tags" required placeholder="Tag" aria-label="Tag for the selection";
         button { "Add tag" }
         button formaction=(PageUrl::new(FormAction::RemoveTag.name())) { "Remove tag" }
+        p.hint { "If this moves them into a segment that starts a journey, they enter it." }
     } }
 }
 
