@@ -44,7 +44,7 @@ pub enum AuditClass {
     Exports,
     /// Removals of opt-outs by operators and services.
     Lifts,
-    /// New opt-outs, recipients who subscribe again, exports of one customer, and refused calls.
+    /// New opt-outs, recipients who subscribe again, edits and exports of one customer, and refused calls.
     Routine,
 }
 
@@ -54,12 +54,36 @@ impl AuditRecord {
         let words: Vec<&str> = self.action.split(' ').take(2).collect();
         match words[..] {
             _ if self.refused.is_some() => AuditClass::Routine,
-            ["export", "customer"] | ["suppression", "add" | "resubscribe"] | ["advance-clock"] => AuditClass::Routine,
+            ["export", "customer"]
+            | ["customer", "edit"]
+            | ["suppression", "add" | "resubscribe"]
+            | ["advance-clock"] => AuditClass::Routine,
             ["suppression", "lift"] => AuditClass::Lifts,
             ["export" | "backup", ..] | ["suppression", "export"] => AuditClass::Exports,
             ["customer" | "message", ..] => AuditClass::Support,
             ["apply" | "delete" | "publish" | "proposal" | "send-test" | "kill-switch", ..] => AuditClass::Documents,
             _ => AuditClass::Administration,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tagging_many_customers_cannot_evict_the_correction_of_an_address() {
+        let class = |action: &str| {
+            let record = AuditRecord {
+                number: 1,
+                at: Timestamp::UNIX_EPOCH,
+                by: "Mara".to_owned(),
+                action: action.to_owned(),
+                changes: Vec::new(),
+                refused: None,
+            };
+            record.class()
+        };
+        assert_eq!(["customer edit", "customer correct email"].map(class), [AuditClass::Routine, AuditClass::Support]);
     }
 }
