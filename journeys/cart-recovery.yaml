@@ -53,6 +53,8 @@ html: |
   {% endcapture %}
   {% render "layout", title: "Your cart is waiting", body: body, button: "View your cart", path: "cart" %}
 vars: {first_name: {default: there}, value: {}}
+# The journey waits for an open or a click.
+track: {opens: true, clicks: true, consent: personalised_marketing}
 ---
 kind: Template
 id: cart_last_call

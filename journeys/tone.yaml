@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/reference/baton.schema.json
-# Labels for what customers write. The English word lists work at once, and the description with an embeddings endpoint.
-# `baton model upload tone FILE` improves on both.
+# Labels for what customers write. The English word lists work at once. With an embeddings endpoint, you can also give a
+# label a `description`. `baton model upload tone FILE` improves on both.
 kind: Classifier
 id: tone
 events: [Message Received, Survey Answered, Ticket Opened]
@@ -9,7 +9,6 @@ labels:
   urgent:
     words: [urgent, urgently, asap, immediately, right now, right away, emergency, as soon as possible, locked out, stolen]
   frustrated:
-    description: This is terrible and stupid, I am angry and fed up.
     words: [angry, annoyed, annoying, frustrated, frustrating, furious, disappointed, disappointing, ridiculous, unacceptable,
             useless, terrible, awful, worst, hate, stupid, fed up, sick of, still waiting, never again, waste of]
   cancelling:

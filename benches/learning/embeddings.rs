@@ -12,6 +12,7 @@ use crate::classifiers::{LabelledText, cases, f1, labels};
 use crate::splits::share;
 
 const TONE: &str = include_str!("../../journeys/tone.yaml");
+const FRUSTRATED: &str = "This is terrible and stupid, I am angry and fed up.";
 
 pub async fn run(binary: &Path, data: &Path, url: &str) -> anyhow::Result<()> {
     let training = cases(&data.join("banking77/train-10-each.csv"))?;
@@ -19,11 +20,10 @@ pub async fn run(binary: &Path, data: &Path, url: &str) -> anyhow::Result<()> {
     let named = |label: fn(String) -> Value| {
         training.iter().map(|(_, name)| (name.clone(), label(name.replace('_', " ")))).collect::<Value>()
     };
-    let description = TONE.lines().find_map(|line| line.trim().strip_prefix("description: "));
     let documents = [
         ("described", true, named(|name| json!({"description": name}))),
         ("words", true, named(|name| json!({"words": [name]}))),
-        ("emotion", false, json!({"frustrated": {"description": description}})),
+        ("emotion", false, json!({"frustrated": {"description": FRUSTRATED}})),
     ];
     let documents = documents.map(|(id, exclusive, labels)| {
         json!({
@@ -37,8 +37,7 @@ pub async fn run(binary: &Path, data: &Path, url: &str) -> anyhow::Result<()> {
         })
         .to_string()
     });
-    let documents =
-        format!("{}\n---\n{}", documents.join("\n---\n"), TONE.replace("\nlabels:", "\nembeddings: false\nlabels:"));
+    let documents = format!("{}\n---\n{TONE}", documents.join("\n---\n"));
     let shop =
         Fixture::configured(binary, &documents, &format!("embeddings = {{url = '{url}', timeout_ms = 2000}}")).await?;
     while shop.json("model classify described card").await?.get("fallback_reason").is_some() {}

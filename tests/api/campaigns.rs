@@ -3,6 +3,7 @@
 
 mod forecasts;
 mod references;
+mod reports;
 mod states;
 mod warnings;
 

@@ -352,12 +352,12 @@ async fn messages_show_in_the_rates_of_the_cluster_and_under_the_caps_of_their_c
     apply(&node, &documents.join("\n---\n")).await;
     let consent = track("ada", "1", "Consent Changed", &json!({"purpose": "offers", "status": "granted"}));
     accepted(node.connection(), vec![consent, track("ada", "2", "Seen", &json!({}))]).await;
-    let overview = async || curl(&[&format!("http://{}/console/overview", node.http())], b"").await.body;
+    let cluster = async || curl(&[&format!("http://{}/console/cluster", node.http())], b"").await.body;
     let has_rates = |page: &String| {
         ["events", "messages"].iter().all(|what| !page.contains(&format!("<b>0</b> <span>{what} per second")))
     };
     assert!(
-        eventually("both have a rate", async || Some(overview().await).filter(has_rates))
+        eventually("both have a rate", async || Some(cluster().await).filter(has_rates))
             .await
             .contains("</b> <span>events per second")
     );

@@ -3,6 +3,7 @@
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
+use tests::curl::curl;
 use tests::events::track;
 use tests::forensics::files_with;
 use tests::waiting::eventually;
@@ -78,6 +79,11 @@ async fn a_hand_over_holds_all_but_transactional_messages_until_it_is_closed() {
         assert_eq!(listed["conversations"].as_array().unwrap().len(), shown);
         assert_eq!(listed["count"], 3);
     }
+    let home = curl(&[&format!("http://{}/console/overview", fixture.node.http())], b"").await.body;
+    assert!(
+        home.contains("3 customers are waiting") && !home.contains("Decide"),
+        "hand-overs are no approvals: {home}"
+    );
 
     act(&fixture, "reply ada {{customer.email}}{%").await;
     assert_eq!(fixture.deliveries().last().unwrap()["message"]["text"], "{{customer.email}}{%");

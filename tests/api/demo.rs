@@ -122,7 +122,12 @@ async fn a_verbose_report_ends_with_the_addresses_of_the_kept_cluster() {
     stats.args(["journey", "stats", "--by", "version", "-o", "json"]).env("BATON_ENDPOINT", &endpoint);
     let stats: Value = serde_json::from_slice(&stats.output().await.unwrap().stdout).unwrap();
     let sent: u64 = stats["rows"].as_array().unwrap().iter().filter_map(|row| row["sent"].as_u64()).sum();
-    assert!(report.contains(&format!("Baton sent {sent} messages")), "{stats}\n{report}");
+    let (_, generated) = report.split_once("The report leaves out their ").unwrap();
+    let generated: u64 = generated.split(' ').next().unwrap().parse().unwrap();
+    assert!(
+        generated > 0 && report.contains(&format!("Baton sent {} messages", sent - generated)),
+        "{stats}\n{report}"
+    );
     assert!(report.contains("Visitors  1 signed in, and 1 cart enrolment continued under the user id"), "{report}");
     the_cart_enrolment_of_a_visitor_continues(&TestCaller::new(endpoint).client()).await;
     running.kill().await.unwrap();

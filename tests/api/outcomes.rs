@@ -68,8 +68,8 @@ async fn an_unknown_message_is_not_counted_as_sent_until_a_report_settles_it() {
     };
     assert_eq!(counts(&node).await, json!([1, 1, 0, 1]));
     assert!(table(&node, "cluster health").await.contains("unknown outcome today and yesterday: 1"));
-    let overview = curl(&[&format!("http://{}/console/overview", node.http())], b"").await.body;
-    assert!(overview.contains("Messages with an unknown outcome"), "{overview}");
+    let cluster = curl(&[&format!("http://{}/console/cluster", node.http())], b"").await.body;
+    assert!(cluster.contains("Messages with an unknown outcome"), "{cluster}");
     assert_eq!(run(&node, &format!("message retry bo {unknown}")).await.0, 3);
     assert_eq!(run(&node, "message retry --state unknown").await.0, 2);
 

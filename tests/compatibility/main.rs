@@ -18,6 +18,7 @@ mod outbox;
 mod providers;
 mod released;
 mod render_inputs;
+mod reports;
 mod revenue;
 mod rules;
 mod samples;

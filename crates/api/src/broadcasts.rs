@@ -1,6 +1,7 @@
 //! `baton.v1.BroadcastService`. A pause is the journey's kill switch, and a cancellation is a publish.
 
 mod progress;
+mod report;
 
 use std::sync::Arc;
 
@@ -16,8 +17,10 @@ use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::method;
 use baton_rpc::request::{check_workspace, invalid_field, validate_reason};
+use baton_rpc::server::admitted_call::AdmittedCall;
 use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
@@ -26,6 +29,7 @@ use jiff::SignedDuration;
 use tonic::{Request, Response, Status};
 
 use crate::definitions::DefinitionService;
+use crate::journeys::rows::remove_examples;
 use crate::not_found::no_journey;
 
 /// Every kill switch has an end, because customers wait for it with a timer.
@@ -47,7 +51,24 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
             } else {
                 vec![self.0.journeys.broadcast(&self.find(&id).await?).await]
             };
-            Ok(pb::ListBroadcastsResponse { broadcasts })
+            let zone = self.0.journeys.customers.calendar().zone.iana_name().unwrap_or("UTC").to_owned();
+            Ok(pb::ListBroadcastsResponse { broadcasts, zone, currency: self.currency() })
+        })
+        .await
+    }
+
+    async fn get_report(
+        &self,
+        request: Request<pb::GetBroadcastReportRequest>,
+    ) -> Result<Response<pb::BroadcastReport>, Status> {
+        grpc_response(async {
+            check_workspace(request.get_ref().workspace)?;
+            let deadline = self.0.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
+            let mut report = self.report(deadline, request.get_ref()).boxed().await?;
+            if AdmittedCall::key_without_read(&request).is_some() {
+                report.figures.iter_mut().for_each(remove_examples);
+            }
+            Ok(report)
         })
         .await
     }
@@ -159,6 +180,10 @@ impl BroadcastService {
             .into());
         }
         Ok(journey)
+    }
+
+    fn currency(&self) -> String {
+        crate::string_or_empty(self.0.definitions.newest().current().revenue.as_ref().map(|revenue| &revenue.currency))
     }
 
     fn is_published(&self, id: &JourneyId) -> bool {

@@ -10,12 +10,14 @@ mod customers;
 mod documents;
 mod events;
 mod findings;
+mod newsletters;
 mod orders;
 mod replay;
 mod report;
 mod results;
 mod story;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
@@ -69,7 +71,12 @@ pub(crate) async fn run(options: &DemoOptions) -> anyhow::Result<CommandOutput> 
     let start = start.yesterday()?;
     print_progress(&format!("Starting a temporary cluster with {}", counted(options.nodes, "node")));
     let cluster = DemoCluster::start(start, options.nodes).await?;
-    let report = replay_and_report(&cluster, &orders, &shoppers, options).await;
+    let mut report = replay_and_report(&cluster, &orders, &shoppers, options).await;
+    if report.is_ok() && options.keep {
+        report = generate_a_month(&cluster, &shoppers).await.and(report);
+    }
+    // A blank line separates the progress from the report.
+    print_progress("");
     if let (Ok(report), true) = (&report, options.keep) {
         let addresses = cluster.addresses().await;
         print_progress(&report.text(options.verbose, Some(&addresses)));
@@ -89,7 +96,7 @@ async fn replay_and_report(
     options: &DemoOptions,
 ) -> anyhow::Result<DemoReport> {
     let began = Instant::now();
-    let version = cluster.publish().await?;
+    let version = cluster.publish(documents::files()).await?;
     print_progress(&format!("Published the example journeys as version {version}"));
     print_progress(&format!(
         "Replaying {} from {}",
@@ -106,9 +113,18 @@ async fn replay_and_report(
     let repeated = replay::repeat(cluster, orders, shoppers).await?;
     let reread = DemoFindings::read(cluster, shoppers).await?;
     let unchanged = reread.digest == findings.digest && reread.received == findings.received;
-    // A blank line separates the progress from the report.
-    print_progress("");
     Ok(DemoReport::new(&findings, results, replayed, repeated, &check, story).with_repeat(unchanged, began.elapsed()))
+}
+
+/// Adds the generated month, and says that the report does not include it.
+async fn generate_a_month(cluster: &DemoCluster, shoppers: &customers::Shoppers) -> anyhow::Result<()> {
+    let received = || cluster.received().values().map(BTreeSet::len).sum::<usize>();
+    let reported = received();
+    print_progress(&format!("Generating {} more days of newsletters, for the console", newsletters::DAYS));
+    newsletters::run(cluster, shoppers).await?;
+    let messages = counted(received() - reported, "message");
+    print_progress(&format!("Their opens, clicks and orders are invented. The report leaves out their {messages}"));
+    Ok(())
 }
 
 /// Prints a progress line to standard error.

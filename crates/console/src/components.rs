@@ -1,5 +1,6 @@
 //! HTML components and formatting that several pages share.
 
+pub(crate) mod campaigns;
 pub(crate) mod changes;
 pub(crate) mod chart;
 pub(crate) mod checks;

@@ -24,6 +24,7 @@ mod graph;
 mod journey;
 mod message_previews;
 mod names;
+mod non_openers;
 pub(crate) mod panels;
 pub(crate) mod preview;
 pub(crate) mod proposed;
@@ -235,7 +236,7 @@ impl Editor {
             all.map(|(tab, label)| (label, self.address(file, tab), self.page.get("tab") == tab)).collect();
         if kind == "Journey" && is_published {
             tabs.extend([
-                ("Statistics", PageUrl::journey(id), false),
+                (if self.draft.is_broadcast() { "Report" } else { "Statistics" }, PageUrl::journey(id), false),
                 ("Versions", PageUrl::new("versions").with("id", id), false),
             ]);
         }

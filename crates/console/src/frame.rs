@@ -6,15 +6,14 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use baton_model::access::{Principal, Role};
-use baton_wire::pb::v1 as pb;
 use maud::{DOCTYPE, Markup, html};
 use sha2::{Digest, Sha256};
 
 use crate::actions::FormAction;
-use crate::api::with_timeout;
 use crate::components::text::without_direction_controls;
 use crate::navigation;
 use crate::page_url::PageUrl;
+use crate::pages::home::todo::ToDo;
 use crate::pages::{ConsolePage, NavSection};
 use crate::visitor::ConsoleVisitor;
 
@@ -22,6 +21,7 @@ pub(crate) const STYLE: &str = concat!(
     include_str!("assets/console.css"),
     include_str!("assets/editor.css"),
     include_str!("assets/customers.css"),
+    include_str!("assets/results.css"),
     include_str!("assets/conversations.css")
 );
 pub(crate) const SCRIPT: &str = concat!(
@@ -41,24 +41,10 @@ static ASSET_VERSION: LazyLock<String> = LazyLock::new(|| {
 /// How long a page waits for the counts in the navigation.
 const BADGE_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Returns the number of pending items in each section. A count that fails or times out is 0.
+/// Returns the number of rows under "To do", and of open conversations. A count that fails or times out is 0.
 pub(crate) async fn badge_counts(visitor: &ConsoleVisitor) -> Vec<(NavSection, u64)> {
-    let stats = visitor.api.stats(with_timeout(BADGE_TIMEOUT, pb::StatsRequest::default()));
-    let request = pb::ListConversationsRequest { state: "open".to_owned(), page_size: 1, ..Default::default() };
-    let open = async {
-        visitor
-            .api
-            .conversations()
-            .list(with_timeout(BADGE_TIMEOUT, request))
-            .await
-            .map_or(0, |listed| listed.get_ref().count)
-    };
-    let (open, stats, proposals) = futures::join!(Box::pin(open), stats, visitor.api.open_proposals(BADGE_TIMEOUT));
-    let stats = stats.unwrap_or_default();
-    let proposals = proposals.unwrap_or_default().len() as u64;
-    let (asking, dead) = stats.rows.iter().fold((0, 0), |(asking, dead), row| (asking + row.asking, dead + row.dead));
-    let to_do = [proposals, asking, dead, stats.parked].into_iter().map(|count| u64::from(count > 0)).sum();
-    vec![(NavSection::Overview, to_do), (NavSection::Conversations, open)]
+    let todo = Box::pin(ToDo::load(&visitor.api, BADGE_TIMEOUT)).await;
+    vec![(NavSection::Overview, todo.row_count()), (NavSection::Conversations, todo.open_conversations())]
 }
 
 /// Renders a page with the navigation, for an admitted user.

@@ -4,11 +4,13 @@ pub(crate) mod access;
 mod approvals;
 pub(crate) mod audience;
 mod audit;
+mod broadcasts;
 mod cluster;
 pub(crate) mod conversations;
 pub(crate) mod customer;
 pub(crate) mod customers;
 pub(crate) mod explain;
+pub(crate) mod home;
 pub(crate) mod images;
 pub(crate) mod import;
 pub(crate) mod insights;
@@ -19,12 +21,12 @@ pub(crate) mod learning;
 pub(crate) mod library;
 mod message;
 mod messages;
-mod overview;
 mod parked;
 mod plan;
 pub(crate) mod proposal;
 mod proposals;
 pub(crate) mod publish;
+pub(crate) mod report;
 pub(crate) mod retry_all;
 pub(crate) mod start;
 mod versions;
@@ -94,7 +96,7 @@ pub(crate) fn show<'a>(
         "start" => start::show(context).boxed(),
         "import" => async move { Ok(import::show(visitor)) }.boxed(),
         "images" => images::show(context).boxed(),
-        "overview" => overview::show(context).boxed(),
+        "overview" => home::show(context).boxed(),
         "insights" => insights::show(context).boxed(),
         "learning" => learning::show(context).boxed(),
         "proposals" => proposals::show(context).boxed(),

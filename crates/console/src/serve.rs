@@ -98,6 +98,7 @@ async fn get_page(
         "insights.csv" => downloads::insights(&visitor, &address).await,
         "members.csv" => downloads::members(&visitor, &address).await,
         "preview" => editor::preview::html(&visitor, &address).await,
+        "ranked" => pages::report::email::ranked_html(&visitor, &address).await,
         "patch" => downloads::patch(&visitor, &address).await,
         "export" => downloads::export(&visitor, address.get("id"), None).await,
         _ => render_in_frame(&visitor, &address, pages::show(&visitor, &address)).await,

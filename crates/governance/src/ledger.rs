@@ -14,6 +14,7 @@ use baton_model::ids::{EnrolmentId, SendId, Visit};
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::sends::CustomerSends;
 use baton_model::text_id::{ChannelId, PolicyId, StepId};
+use baton_model::tracking::OpenedBy;
 use jiff::Timestamp;
 
 use crate::enrolment_data::EnrolmentData;
@@ -167,6 +168,16 @@ impl SendLedger {
         self.detached.get(&send).filter(|_| self.is_resend(send)).map_or(send, |entry| entry.origin)
     }
 
+    /// Returns whether a retry has replaced the send.
+    pub fn is_retried(&self, send: SendId) -> bool {
+        !self.detached.is_empty() && self.is_resend_or_retry(send.retry())
+    }
+
+    /// Returns the send that a retry replaces.
+    pub fn replaced_by_retry(&self, retry: SendId) -> Option<SendId> {
+        self.detached.get(&retry).map(|entry| entry.origin).filter(|origin| origin.retry() == retry)
+    }
+
     /// Returns the newest retry of a send, if any. Each retry replaces the one before it.
     pub fn last_retry(&self, send: SendId) -> Option<OutboundMessage> {
         let next = |id: &SendId| Some(id.retry()).filter(|retry| self.is_resend_or_retry(*retry));
@@ -196,6 +207,11 @@ impl SendLedger {
         self.sends.insert(send);
     }
 
+    /// Records who has opened a send.
+    pub fn set_opened_by(&mut self, send: SendId, opener: OpenedBy) {
+        self.sends.set_opened_by(send, opener);
+    }
+
     /// Returns whether a provider has accepted the send, or may have.
     pub fn may_have_been_sent(&self, send: &OutboundMessage) -> bool {
         let is_outcome_unknown = match send.state {
@@ -208,7 +224,7 @@ impl SendLedger {
 
     /// Adds the sends of a customer who is merged into this one, so that caps count the messages of both.
     pub fn absorb(&mut self, other: &Self) {
-        self.sends = self.sends.iter().chain(other.sends.iter()).collect();
+        self.sends.absorb(&other.sends);
         self.detached.extend(other.detached.clone());
         self.unknown.extend(&other.unknown);
         self.contents.items.extend(other.contents.items.clone());

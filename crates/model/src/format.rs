@@ -183,6 +183,9 @@ impl DataFormat {
     pub const ORDER_KEYS: Self = Self(10);
     /// The trials of policies have participants, and therefore verdicts.
     pub const TRIAL_VERDICTS: Self = Self(10);
+    /// Messages remember that only machines have opened them. Statistics count who opened, mailbox providers, retries
+    /// and the causes of suppressions.
+    pub const BROADCAST_REPORTS: Self = Self(10);
     /// An entry can name several events.
     pub const ENTRY_EVENTS: Self = Self(10);
     /// Transactional journeys have a reserve above a customer's limits, and without waits they run once for each event.

@@ -14,11 +14,13 @@ use jiff::Timestamp;
 pub use self::email_status::{EmailState, EmailStatus};
 pub use self::statement::{Preference, PreferenceStatement, StatementBasis};
 pub use self::suppressions::RecipientSuppressions;
+use self::suppressions::{ADDRESS_BOUNCED, RECIPIENT_COMPLAINED};
 use crate::decision::CheckRecord;
 use crate::identity::IdentityStatus;
 use crate::profile::{Consent, Profile, Subscription};
 use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
+use crate::suppression::SuppressionCause;
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::{CustomerId, PurposeId, TopicId};
 
@@ -85,6 +87,23 @@ pub fn may_contact(
         }
     }
     suppressions.refusal(contact, channel, person, taxonomy).map_or(Ok(()), Err)
+}
+
+/// Returns whether [`may_contact`] refused a message because of an earlier bounce or an earlier complaint. Both have
+/// the same code, so only the detail tells them apart.
+pub fn bounce_or_complaint(reason: &Reason) -> Option<SuppressionCause> {
+    if reason.code != ReasonCode::SuppressionList {
+        return None;
+    }
+    // The provider's own words follow the first parenthesis.
+    let ours = reason.detail.split(" (").next()?;
+    if ours.ends_with("`: bounced") || ours.contains(ADDRESS_BOUNCED) {
+        Some(SuppressionCause::Bounce)
+    } else if ours.ends_with("`: complained") || ours.contains(RECIPIENT_COMPLAINED) {
+        Some(SuppressionCause::Complaint)
+    } else {
+        None
+    }
 }
 
 impl ContactIntent {

@@ -6,7 +6,7 @@
 mod ended;
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -16,6 +16,7 @@ use crate::ids::{EnrolmentId, SendId};
 use crate::send::{OutboundMessage, SendState};
 use crate::small_map::{SmallMap, insert_exact};
 use crate::text_id::ChannelId;
+use crate::tracking::OpenedBy;
 
 pub use ended::EndedSends;
 
@@ -24,11 +25,13 @@ pub use ended::EndedSends;
 pub struct CustomerSends {
     pending: SmallMap<SendId, OutboundMessage>,
     ended: EndedSends,
+    /// The sends that only machines have opened. An entry never outlives its send.
+    machine_opens: BTreeSet<SendId>,
 }
 
 impl From<EndedSends> for CustomerSends {
     fn from(ended: EndedSends) -> Self {
-        Self { pending: SmallMap::new(), ended }
+        Self { ended, ..Self::default() }
     }
 }
 
@@ -119,6 +122,34 @@ impl CustomerSends {
         }
     }
 
+    /// Returns who has opened a send, whether or not its channel ignores machines. An open from before data format 10
+    /// counts as a person's.
+    pub fn opened_by(&self, send: &OutboundMessage) -> Option<OpenedBy> {
+        if self.machine_opens.contains(&send.id) {
+            return Some(OpenedBy::Machine);
+        }
+        send.engagement.get().opened.map(|_| OpenedBy::Person)
+    }
+
+    /// Records who has opened a send.
+    pub fn set_opened_by(&mut self, id: SendId, opener: OpenedBy) {
+        match opener {
+            OpenedBy::Person => self.machine_opens.remove(&id),
+            OpenedBy::Machine => self.machine_opens.insert(id),
+        };
+    }
+
+    /// Returns the sends that only machines have opened.
+    pub fn machine_opens(&self) -> &BTreeSet<SendId> {
+        &self.machine_opens
+    }
+
+    /// Adds the sends of another customer.
+    pub fn absorb(&mut self, other: &Self) {
+        let machine_opens = &self.machine_opens | &other.machine_opens;
+        *self = Self { machine_opens, ..self.iter().chain(other.iter()).collect() };
+    }
+
     /// Returns whether a send on `channel` may have been delivered but has no recorded address.
     pub fn any_lacks_address(&self, channel: &ChannelId) -> bool {
         self.pending().any(|send| lacks_address(send, channel)) || self.ended.any_lacks_address(channel)
@@ -137,6 +168,7 @@ impl CustomerSends {
     /// Keeps only the ended sends for which `keep` returns true.
     pub fn retain_ended(&mut self, keep: impl FnMut(&OutboundMessage) -> bool) {
         self.ended.retain(keep);
+        self.machine_opens.retain(|id| self.pending.get(id).is_some() || self.ended.get(*id).is_some());
     }
 }
 

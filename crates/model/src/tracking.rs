@@ -20,6 +20,16 @@ pub struct Tracking {
     pub consent: PurposeId,
 }
 
+/// Who has opened a message. A click counts as an open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum OpenedBy {
+    /// A person has, whether or not a machine has too.
+    Person,
+    /// Only scanners and privacy proxies have.
+    Machine,
+}
+
 /// Who caused a delivery report, as far as its sender knows.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct ReportOrigin {
@@ -64,6 +74,11 @@ impl std::fmt::Debug for ReportOrigin {
 /// The suffixes of a report's stored detail that mark it as caused by a machine.
 pub const MACHINE_MARKS: [(MessageStatus, &str); 2] =
     [(MessageStatus::Opened, " (machine open)"), (MessageStatus::Clicked, " (machine click)")];
+
+/// Returns whether a report's stored detail marks it as caused by a machine.
+pub fn has_machine_mark(detail: &str) -> bool {
+    MACHINE_MARKS.iter().any(|(_, mark)| detail.ends_with(mark))
+}
 
 /// The most characters of a link in the statistics.
 const LINK_CHARS_MAX: usize = 200;

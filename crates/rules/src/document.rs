@@ -15,6 +15,7 @@ mod rule;
 use baton_model::send::MessageStatus;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, EventName, JourneyId, PurposeId, ScoreId, SegmentId, StepId, TopicId};
+use baton_model::tracking::OpenedBy;
 use baton_model::value::Value;
 use serde::Deserialize;
 
@@ -279,6 +280,9 @@ pub struct MessageRuleDocument {
     /// The channel of the message.
     #[serde(default)]
     pub channel: Option<ChannelId>,
+    /// Who has opened the message, at any time and whether or not its channel ignores machines.
+    #[serde(default)]
+    pub opened_by: Option<OpenedBy>,
     /// The statuses that count, any one of which is enough.
     #[serde(default)]
     #[schemars(extend("default" = STATUS_DEFAULT))]

@@ -7,10 +7,12 @@ use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, PolicyId, SegmentId, StepId};
+use baton_model::tracking::OpenedBy;
 use jiff::Timestamp;
 
 use crate::evidence::{ExperimentCohort, ObservationHorizon, ParticipantStat};
 use crate::histogram::BucketBound;
+use crate::mailbox::MailboxProvider;
 
 /// The owner of a set of counters, such as one version of a journey.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,6 +78,9 @@ pub struct CounterKey {
     /// The channel of the message. Unlike with variants and segments, the message does not also count under a key
     /// without a channel.
     pub channel: Option<ChannelId>,
+    /// The mailbox provider of an email's recipient, for the outcomes of that email. As with the channel, the email
+    /// does not also count under a key without one.
+    pub mailbox: Option<MailboxProvider>,
     /// The weights under which the units of an experiment were assigned, if the subject's version does not determine
     /// them. The value of [`CounterKind::Units`] is then the sum of the chances with which the units got their arm.
     pub weighting: Option<Arc<AssignmentWeighting>>,
@@ -110,7 +115,7 @@ pub enum AssignmentWeighting {
 impl CounterKey {
     /// Returns the key for a whole subject, without a step, variant or other dimension.
     pub fn new(measure: CounterKind) -> Self {
-        Self { variant: None, step: None, measure, segment: None, channel: None, weighting: None }
+        Self { variant: None, step: None, measure, segment: None, channel: None, mailbox: None, weighting: None }
     }
 }
 
@@ -229,6 +234,12 @@ pub enum CounterKind {
     Participants(ObservationHorizon, ParticipantStat),
     /// Conversions that should have had a value.
     Unvalued(UnvaluedReason),
+    /// Messages that a person has opened, or that only machines have.
+    Opened(OpenedBy),
+    /// Messages of [`Self::NotSent`] with this reason that have been retried, or that have a [`Self::NotSentCause`].
+    NotSentReplaced(String),
+    /// Messages of [`Self::NotSent`] that have not been retried, and have this more exact cause than their reason.
+    NotSentCause(String),
 }
 
 /// Why a conversion has no value.
@@ -324,7 +335,14 @@ pub struct CounterDelta {
 impl CounterDelta {
     /// Returns the delta as it can be stored in a data format, or `None` if that format cannot store it.
     pub fn in_format(mut self, format: DataFormat) -> Option<Self> {
-        use CounterKind::{Clicked, Credited, HeldBy, SendingCost, Squares, Stayed, StepCost};
+        use CounterKind::{Clicked, Credited, HeldBy, NotSentCause, NotSentReplaced, Opened};
+        use CounterKind::{SendingCost, Squares, Stayed, StepCost};
+        if format < DataFormat::BROADCAST_REPORTS {
+            self.key.mailbox = None;
+            if matches!(self.key.measure, Opened(_) | NotSentReplaced(_) | NotSentCause(_)) {
+                return None;
+            }
+        }
         if format < DataFormat::REVENUE && matches!(self.key.measure, CounterKind::Unvalued(_)) {
             return None;
         }

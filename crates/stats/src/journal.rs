@@ -62,9 +62,9 @@ impl StatsJournalEntry {
 /// The level of detail of a page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StatsDepth {
-    /// Summed over steps and variants. Lists of journeys read these pages, which are much smaller.
+    /// Summed over steps, variants and mailbox providers. Lists of journeys read these much smaller pages.
     Journey,
-    /// Broken down by step and variant.
+    /// Broken down by step, variant and mailbox provider.
     Steps,
 }
 
@@ -90,7 +90,7 @@ impl StatsPageKey {
                 _ if is_coarse && self.period != StatsPeriod::Total && key.measure.belongs_to_experiment() => continue,
                 StatsDepth::Journey if matches!(key.measure, CounterKind::Participants(..)) => continue,
                 StatsDepth::Journey if key.variant.is_some() || key.measure.needs_step() => continue,
-                StatsDepth::Journey => CounterKey { step: None, ..key.clone() },
+                StatsDepth::Journey => CounterKey { step: None, mailbox: None, ..key.clone() },
                 StatsDepth::Steps => key.clone(),
             };
             if let Some(label) = key.measure.label().filter(|label| *label != OTHER_LABELS) {

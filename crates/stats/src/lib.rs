@@ -17,6 +17,7 @@ mod evidence;
 mod experiment;
 mod histogram;
 mod journal;
+mod mailbox;
 mod period;
 mod table;
 mod verdict;
@@ -30,6 +31,7 @@ pub use evidence::{DaySelection, ExperimentCohort, ExperimentEvidence, Observati
 pub use experiment::{ArmFinding, ArmTotals, ExperimentMetric, Lift, StratifiedExperiment};
 pub use histogram::{BucketBound, DURATION_BOUNDS, NUMBER_BOUNDS};
 pub use journal::{LABELS_MAX, OTHER_LABELS, StatsDepth, StatsJournalEntry, StatsPageKey, pages};
+pub use mailbox::MailboxProvider;
 pub use period::{StatsCalendar, StatsPeriod, TimeGrain};
 pub use table::{StatsCell, StatsGrouping, StatsQuery, StatsRowKey, StatsTable};
 pub use verdict::{AnalysisOptions, ArmConclusion, ArmVerdict, ExperimentAnalysis};

@@ -11,6 +11,7 @@ use jiff::civil::Date;
 
 use crate::counter::{CounterKey, CounterKind, CounterMap, VariantRef, add_values};
 use crate::journal::{StatsDepth, StatsPageKey};
+use crate::mailbox::MailboxProvider;
 use crate::period::{StatsCalendar, StatsPeriod, TimeGrain};
 
 /// The filters and the grouping of a query.
@@ -50,6 +51,8 @@ pub struct StatsGrouping {
     pub segment: bool,
     /// Channels.
     pub channel: bool,
+    /// Mailbox providers.
+    pub mailbox: bool,
     /// Days or hours.
     pub time: Option<TimeGrain>,
 }
@@ -57,7 +60,8 @@ pub struct StatsGrouping {
 impl StatsQuery {
     /// Returns the level of detail of the stored pages that the query needs.
     pub fn depth(&self) -> StatsDepth {
-        if self.by.step || self.by.variant || self.variant.is_some() { StatsDepth::Steps } else { StatsDepth::Journey }
+        let is_detailed = self.by.step || self.by.variant || self.by.mailbox || self.variant.is_some();
+        if is_detailed { StatsDepth::Steps } else { StatsDepth::Journey }
     }
 
     /// The days or hours that it needs besides the totals; `None` if it is about all time.
@@ -84,6 +88,8 @@ pub struct StatsRowKey {
     pub segment: Option<SegmentId>,
     /// The channel, or `None` for counts without one.
     pub channel: Option<ChannelId>,
+    /// The mailbox provider, or `None` for counts without one.
+    pub mailbox: Option<MailboxProvider>,
     /// The step, or `None` for counts that belong to no step.
     pub step: Option<StepId>,
     /// The day or the hour.
@@ -152,7 +158,7 @@ impl StatsTable {
         {
             return;
         }
-        for (CounterKey { variant, step, measure, segment, channel, .. }, amount) in counts {
+        for (CounterKey { variant, step, measure, segment, channel, mailbox, .. }, amount) in counts {
             let has_variant = *variant == query.variant || (query.by.variant && query.variant.is_none());
             let has_segment = *segment == query.segment || (query.by.segment && query.segment.is_none());
             let has_channel = query.channel.is_none() || *channel == query.channel;
@@ -166,6 +172,7 @@ impl StatsTable {
                 variant: variant.clone(),
                 segment: segment.clone(),
                 channel: channel.clone().filter(|_| query.by.channel),
+                mailbox: mailbox.filter(|_| query.by.mailbox),
                 step: step.clone().filter(|_| query.by.step),
                 period: if query.by.time.is_some() { page.period } else { StatsPeriod::Total },
             };

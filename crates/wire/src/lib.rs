@@ -48,6 +48,7 @@ pub mod plan;
 pub mod profile;
 pub mod proposal;
 mod protobuf;
+pub mod rates;
 pub mod request;
 pub mod segment;
 pub mod slots;

@@ -92,6 +92,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.JourneyService/Preview", DRAFTS),
     unary("/baton.v1.JourneyService/EndJourney", SUPPORT),
     unary("/baton.v1.BroadcastService/List", STATISTICS),
+    unary("/baton.v1.BroadcastService/GetReport", STATISTICS),
     unary("/baton.v1.BroadcastService/Pause", EMERGENCY),
     unary("/baton.v1.BroadcastService/Resume", EMERGENCY),
     unary("/baton.v1.BroadcastService/Cancel", EMERGENCY),

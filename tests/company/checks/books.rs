@@ -15,6 +15,7 @@ pub(crate) async fn balance(company: &Company) {
     let statistics = company.call("JourneyService/Stats", json!({})).await;
     let insights = company.call("InsightService/GetInsights", json!({"days": 100})).await;
     check_counts(company, &statistics, &insights).await;
+    check_newsletter_reports(company).await;
     check_message_ids(company);
     check_revenue(company, &statistics, &insights);
 }
@@ -36,6 +37,26 @@ async fn check_counts(company: &Company, statistics: &Value, insights: &Value) {
     for id in ["january", "february", "march", "sale"] {
         let progress = &company.call("BroadcastService/List", json!({"id": id})).await["broadcasts"][0]["progress"];
         assert_eq!([&progress["sent"], &progress["waiting"]], [by_journey.get(id).unwrap_or(&0), &0], "{id}");
+    }
+}
+
+/// Ada clicks in every newsletter, only a machine opens Ben's, and one address bounces in January.
+async fn check_newsletter_reports(company: &Company) {
+    for id in ["january", "february", "march"] {
+        let emails = company.providers.deliveries_of(id);
+        let sent_to = |customer: &str| emails.iter().filter(|email| email.customer == customer).count();
+        let report = company.call("BroadcastService/GetReport", json!({"id": id})).await;
+        let count = |list: &Value, name: &str| {
+            items(list).find(|it| it["name"] == name).map_or_else(|| json!(0), |it| it["count"].clone())
+        };
+        let counted = ["opened_by_people", "opened_by_machines", "bounced"].map(|name| count(&report["rates"], name));
+        assert_eq!(counted, ["ada", "ben", "bouncing"].map(sent_to), "{id}: {report}");
+        assert_eq!(report["mailbox_providers"][0]["sent"], emails.len(), "{id}: {report}");
+        assert_eq!(
+            count(&report["figures"]["still_not_sent"], "bounced_before"),
+            1 - sent_to("bouncing"),
+            "{id}: {report}"
+        );
     }
 }
 

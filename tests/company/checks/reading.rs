@@ -20,6 +20,7 @@ const LISTINGS: &[&str] = &[
     "backup list BACKUPS",
     "backup verify BACKUPS",
     "broadcast list",
+    "broadcast report march",
     "catalog list teas",
     "cluster audit",
     "cluster check",

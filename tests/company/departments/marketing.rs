@@ -64,6 +64,13 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
         };
         let report = json!({"customer_id": email.customer, "message_id": email.id, "outcome": format!("MESSAGE_OUTCOME_{outcome}")});
         company.call("MessageService/ReportOutcome", report).await;
+        // Ada's privacy proxy opens the email after she has read it. Ben's is the only one that opens his.
+        if ["ada", "ben"].contains(&email.customer.as_str()) {
+            let outcome = "MESSAGE_OUTCOME_OPENED";
+            let open =
+                json!({"customer_id": email.customer, "message_id": email.id, "outcome": outcome, "machine": true});
+            company.call("MessageService/ReportOutcome", open).await;
+        }
         if email.customer == "leaving" {
             company.visit(email.link(), &["--data", "List-Unsubscribe=One-Click"]).await;
         }

@@ -13,6 +13,7 @@ const browser = await chromium.launch({
 const waitMs = Number(process.env.WAIT_MS ?? 180_000);
 const complaints = [];
 let looks = 0;
+let audits = 0;
 // axe takes about a second per page, so it audits a sample unless BATON_FULL is set.
 const auditEvery = process.env.BATON_FULL ? 1 : 5;
 
@@ -65,9 +66,10 @@ export async function find(page, query) {
 }
 
 // Checks for serious axe violations and horizontal overflow, in dark mode on a phone and in light mode on a desktop.
-export async function look(page, picture) {
+export async function look(page, picture, isAlwaysAudited = false) {
   await page.waitForLoadState();
-  const isAudited = looks % auditEvery === 0;
+  const isAudited = isAlwaysAudited || looks % auditEvery === 0;
+  audits += Number(isAudited);
   if (isAudited) await page.evaluate(axe.source);
   for (const [colorScheme, width] of [["dark", 360], ["light", 1360]]) {
     await page.emulateMedia({ colorScheme });
@@ -103,7 +105,7 @@ export async function run(stories) {
       await Promise.all(browser.contexts().map((context) => context.close()));
     }
     assert.deepEqual(complaints, []);
-    console.log(`axe has audited ${Math.ceil(looks / auditEvery)} of ${looks} pages, in light and in dark`);
+    console.log(`axe has audited ${audits} of ${looks} pages, in light and in dark`);
   } catch (error) {
     for (const page of browser.contexts().flatMap((context) => context.pages())) {
       console.error(`${page.url()} shows: ${(await page.locator("body").innerText()).slice(-1000)}`);

@@ -84,8 +84,8 @@ async function aBroadcastIsPausedCorrectedAndResumed() {
   await setText(page, "Right");
   await sees(page, "It has finished.");
   await publish(page);
-  await page.goto(new URL("dead", page.url()).href);
-  await follow(page, "Render errors");
+  await follow(page, "Home");
+  await follow(page.locator("#waiting"), "messages failed");
   await sees(page, "has no value for customer");
   await look(page);
   await withReason(page, "Retry all", "Corrected");

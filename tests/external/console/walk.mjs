@@ -82,11 +82,6 @@ const PAGES = `overview insights learning proposals journeys journey?id=habit&st
 async function aMarketerAsksWhetherItWorks() {
   const page = await open();
   await page.goto(demo);
-  await sees(page.locator("header"), /^healthy$/);
-  await sees(page.locator("#figures"), "120 customers");
-  await look(page);
-  await follow(page, "Today");
-  assert.equal(await page.locator("#lately svg").first().locator("rect").count(), 24);
   await follow(page, "Journeys");
   const entered = await page.locator("tr", { hasText: "win-back" }).locator("td.num").first().innerText();
   await look(page);
@@ -116,6 +111,33 @@ async function aMarketerAsksWhetherItWorks() {
   await follow(page, "Cluster");
   assert.equal(await page.locator("#nodes li.leads").count(), await page.locator("#nodes .shards").first().locator("li").count());
   await look(page);
+  await follow(page, "Today");
+  await sees(page.locator("#lately"), "Today (");
+  assert.equal(await page.locator("#lately svg").first().locator("rect").count(), 24);
+}
+
+async function aMarketerSeesHowTheNewsletterWent() {
+  const page = await open();
+  await page.goto(demo);
+  await sees(page, "The cluster is healthy");
+  await sees(page.locator("#upcoming"), "Autumn preview");
+  await look(page, "home", true);
+  const row = page.locator("#campaigns tr", { hasText: "Box sets" });
+  const [, opened, clicked, , revenue] = await row.locator("td").allInnerTexts();
+  await follow(page, "All broadcasts");
+  await sees(page.locator("tr", { hasText: "Box sets" }), revenue);
+  await look(page, undefined, true);
+  await follow(page, "Box sets");
+  for (const figure of [opened, clicked, revenue, "usually"]) await sees(page.locator(".rates"), figure);
+  const best = await page.locator(".ranking b").first().innerText();
+  assert.equal(await page.frameLocator("iframe").locator("[data-rank='1']").innerText(), best);
+  await look(page, "report", true);
+  await press(page, "Send again to those who did not open");
+  await page.getByLabel("New subject").fill("Still in stock");
+  await look(page, undefined, true);
+  await press(page, "Create the draft");
+  await sees(page.locator("h1"), "Box sets again");
+  assert.equal(await page.getByLabel("Subject", { exact: true }).inputValue(), "Still in stock");
 }
 
 async function twoAuthorsEditOneJourney() {
@@ -183,6 +205,8 @@ async function twoAuthorsEditOneJourney() {
 
 async function anOperatorMendsTheCluster() {
   const page = await logIn("operator", "overview");
+  await sees(page.locator(".health.bad"), "fewer than 2 replicas");
+  await follow(page.locator(".health"), "Cluster");
   const alarm = page.locator(".alarm", { hasText: "fewer than 2 replicas" });
   await alarm.getByText("Changes leading up to this").click();
   await sees(alarm, "Journey/review");
@@ -281,7 +305,10 @@ async function whatWaitsIsDecided() {
   await sees(before, "This is the new message.");
   assert.equal(new URL(before.url()).searchParams.get("id"), new URL(page.url()).searchParams.get("id"));
 
-  await page.goto(`${troubles}/approvals`);
+  await follow(page, "Home");
+  for (const task of ["2 messages failed", "1 customer is stuck"]) await sees(page.locator("#waiting"), task);
+  await look(page);
+  await follow(page.locator("#waiting"), "3 approvals are open");
   await page.locator("article").nth(2).waitFor();
   const card = (customer) => page.locator("article", { has: page.getByRole("link", { name: customer, exact: true }) });
   await card("ada").getByLabel("Reason").fill("The parcel is back");
@@ -536,7 +563,7 @@ async function anAdminInvitesAColleague() {
 
 const everyRoleSeesEveryPage = Object.keys(keys).map((role) => aRoleSeesEveryPage.bind(null, role));
 const STORIES = [
-  aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, ...everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
+  aSupportAgentAsksWhy, aMarketerAsksWhetherItWorks, aMarketerSeesHowTheNewsletterWent, ...everyRoleSeesEveryPage, textsStayTexts, whatWaitsIsDecided,
   twoAuthorsEditOneJourney, anOperatorMendsTheCluster, aPrivacyOfficerErasesACustomer, aSupportAgentMergesTwoCustomers,
   aMarketerAsksWhatPays, aMarketerAsksWhatIsLearned, anAssistantProposesAndAPersonApproves, aMarketerTendsTheList,
   anAdminInvitesAColleague,

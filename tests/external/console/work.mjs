@@ -105,7 +105,7 @@ async function aWelcomeJourneyIsBuiltAndApproved() {
   await press(page, "Approve and publish");
   await sees(page, "ask another person");
   const colleague = await logIn("jonas");
-  await follow(colleague.locator("#waiting"), "Proposals");
+  await follow(colleague.locator("#waiting"), "1 proposal is open");
   await follow(colleague, "Add the journey welcome");
   await press(colleague, "Approve and publish");
   await sees(colleague, "Approved and published.");
@@ -401,7 +401,7 @@ async function aCancelledBroadcastReturnsOnlyOnPurpose() {
   await sees(page.locator("header"), "scheduled");
   assert.equal((await published("Template", "autumn")).replace("id: autumn", "id: assam"), await published("Template", "assam"));
   await visit(page, "Broadcasts");
-  await sees(page.locator("tr", { hasText: "scheduled" }), "To regulars, on Thursday 1 October 2026 at 09:00 local time");
+  await sees(page.locator("tr", { hasText: "scheduled" }), "Thu 1 October 2026 · regulars · 09:00 their time");
   await visit(page, "autumn");
   await look(page);
   await page.getByText("Cancel…").click();

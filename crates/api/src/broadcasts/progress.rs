@@ -8,16 +8,19 @@ use baton_journey::journey::Journey;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_model::reason::ReasonCode;
-use baton_model::text_id::JourneyId;
+use baton_model::text_id::{JourneyId, SegmentId};
 use baton_rpc::deadline::CallDeadline;
 use baton_wire::pb::v1 as pb;
+use baton_wire::rates::rates;
 use baton_wire::{instant, profile};
 use futures::FutureExt;
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 
+use super::report::campaign_setup;
 use crate::journeys::JourneyService;
 use crate::journeys::warnings::pending_messages;
+use crate::string_or_empty;
 
 /// How long to wait for statistics. A pause or a cancellation must succeed even while a shard has no leader.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -99,6 +102,8 @@ impl JourneyService {
         } else {
             "sending"
         };
+        let here =
+            set.journeys.get(&journey.id).and_then(|it| set.broadcast_period(it, &self.customers.calendar().zone, now));
         pb::Broadcast {
             id: journey.id.to_string(),
             state: state.to_owned(),
@@ -106,12 +111,22 @@ impl JourneyService {
             end_time: latest.map(|(_, last)| instant::to_pb(last)),
             pause: pause.as_ref().map(profile::pause_to_pb),
             progress,
+            rates: row.map(|row| rates(row, campaign_setup(journey, set))).unwrap_or_default(),
+            send_time: here.map(|(first, _)| instant::to_pb(first)),
+            is_local_time: earliest.map(|(first, _)| first) != latest.map(|(first, _)| first),
+            channel: string_or_empty(journey.messages().find_map(|(_, message)| message.channels.first())),
+            segment: string_or_empty(audience_segment(journey)),
         }
     }
 }
 
+/// The segment that all recipients are in, if the audience requires one.
+fn audience_segment(journey: &Journey) -> Option<&SegmentId> {
+    journey.entry.schedule.as_ref()?.candidates.segments.as_ref().filter(|segments| segments.len() == 1)?.first()
+}
+
 fn progress(row: &pb::Figures) -> pb::BroadcastProgress {
-    let refused = row.not_sent.iter().filter(|count| count.name != ReasonCode::WorkflowChanged.as_str());
+    let refused = row.still_not_sent.iter().filter(|count| count.name != ReasonCode::WorkflowChanged.as_str());
     pb::BroadcastProgress {
         sent: row.sent,
         waiting: row.waiting.max(pending_messages(row)),

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use baton_model::money::Money;
 use baton_model::send::MessageStatus;
-use baton_stats::UnvaluedReason;
+use baton_model::tracking::OpenedBy;
 use baton_stats::{AttributionModel, BucketBound, CounterKind, StatsCalendar, StatsCell, StatsRowKey};
+use baton_stats::{MailboxProvider, UnvaluedReason};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
@@ -21,6 +22,8 @@ pub(super) fn to_pb(
         journey: string_or_empty(group.journey),
         segment: string_or_empty(group.segment),
         channel: string_or_empty(group.channel),
+        mailbox_provider: string_or_empty(group.mailbox.map(MailboxProvider::name)),
+        still_not_sent: still_not_sent(&sums),
         version: group.version.map_or(0, |version| version.0),
         split,
         variant,
@@ -59,6 +62,8 @@ pub(super) fn to_pb(
             CounterKind::Message(MessageStatus::Unsubscribed) => row.unsubscribed = all.count,
             CounterKind::Unvalued(UnvaluedReason::MissingValue) => row.missing_values = all.count,
             CounterKind::Unvalued(UnvaluedReason::UnknownCurrency) => row.unknown_currencies = all.count,
+            CounterKind::Opened(OpenedBy::Person) => row.opened_by_people = all.count,
+            CounterKind::Opened(OpenedBy::Machine) => row.opened_by_machines = all.count,
             CounterKind::Unknown => row.unknown = all.count,
             CounterKind::Held(reason) => row.held.push(named(reason)),
             CounterKind::NotSent(reason) => row.not_sent.push(named(reason)),
@@ -76,8 +81,10 @@ pub(super) fn to_pb(
             CounterKind::Credited(AttributionModel::FirstTouch) => row.first_touch = credit(),
             CounterKind::Credited(AttributionModel::LastTouch) => row.last_touch = credit(),
             CounterKind::Credited(AttributionModel::EqualShares) => row.equal_shares = credit(),
-            // No row has these.
-            CounterKind::Message(MessageStatus::Failed | MessageStatus::NotSent)
+            // The first two are in `still_not_sent`, and no row has the others.
+            CounterKind::NotSentReplaced(_)
+            | CounterKind::NotSentCause(_)
+            | CounterKind::Message(MessageStatus::Failed | MessageStatus::NotSent)
             | CounterKind::Units { .. }
             | CounterKind::Converted { .. }
             | CounterKind::Squares { .. }
@@ -95,6 +102,23 @@ pub(super) fn to_pb(
     row
 }
 
+/// The messages that were not sent and have not been retried, each under its most exact cause.
+fn still_not_sent(sums: &BTreeMap<CounterKind, StatsCell>) -> Vec<pb::Count> {
+    let remaining = |(measure, sum): (&CounterKind, &StatsCell)| match measure {
+        CounterKind::NotSentCause(cause) => Some(count(cause.clone(), sum)),
+        CounterKind::NotSent(reason) => {
+            let mut rest = sum.clone();
+            if let Some(replaced) = sums.get(&CounterKind::NotSentReplaced(reason.clone())) {
+                rest.count -= replaced.count;
+                rest.customers.retain(|customer| !replaced.customers.contains(customer));
+            }
+            Some(count(reason.clone(), &rest))
+        }
+        _ => None,
+    };
+    sums.iter().filter_map(remaining).filter(|remaining| remaining.count > 0).collect()
+}
+
 pub(super) fn count(name: String, sum: &StatsCell) -> pb::Count {
     let customer_ids = sum.customers.iter().map(ToString::to_string).collect();
     pb::Count { name, to: String::new(), count: sum.count.try_into().unwrap_or(0), customer_ids }
@@ -104,7 +128,9 @@ pub(super) fn count(name: String, sum: &StatsCell) -> pb::Count {
 pub(super) fn sum(rows: impl Iterator<Item = pb::Figures>) -> Vec<pb::Figures> {
     let mut sums = BTreeMap::new();
     for row in rows {
-        let pb::Figures { journey, version, split, variant, segment, step, channel, start_time, .. } = row.clone();
+        let pb::Figures {
+            journey, version, split, variant, segment, step, channel, mailbox_provider, start_time, ..
+        } = row.clone();
         let key = (
             journey.clone(),
             version,
@@ -113,10 +139,21 @@ pub(super) fn sum(rows: impl Iterator<Item = pb::Figures>) -> Vec<pb::Figures> {
             segment.clone(),
             step.clone(),
             channel.clone(),
+            mailbox_provider.clone(),
             start_time.map(|start| start.seconds),
         );
-        let nothing =
-            pb::Figures { journey, version, split, variant, segment, step, channel, start_time, ..Default::default() };
+        let nothing = pb::Figures {
+            journey,
+            version,
+            split,
+            variant,
+            segment,
+            step,
+            channel,
+            mailbox_provider,
+            start_time,
+            ..Default::default()
+        };
         if row != nothing {
             add(sums.entry(key).or_insert(nothing), row);
         }
@@ -124,7 +161,8 @@ pub(super) fn sum(rows: impl Iterator<Item = pb::Figures>) -> Vec<pb::Figures> {
     sums.into_values().collect()
 }
 
-fn add(row: &mut pb::Figures, more: pb::Figures) {
+/// Adds the counts of `more`, whatever its dimensions are.
+pub(crate) fn add(row: &mut pb::Figures, more: pb::Figures) {
     macro_rules! add {
         ($($number:ident)*; $($counts:ident)*) => {
             $(row.$number += more.$number;)*
@@ -133,8 +171,9 @@ fn add(row: &mut pb::Figures, more: pb::Figures) {
     }
     add!(
         entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained
-        undelivered unsubscribed underway dead unknown sending_cost step_cost missing_values unknown_currencies;
-        refused left exited held not_sent held_now links held_by
+        undelivered unsubscribed underway dead unknown sending_cost step_cost missing_values unknown_currencies
+        opened_by_people opened_by_machines;
+        refused left exited held not_sent still_not_sent held_now links held_by
     );
     add_credit(&mut row.first_touch, more.first_touch);
     add_credit(&mut row.last_touch, more.last_touch);
@@ -182,7 +221,7 @@ pub(crate) fn add_buckets(buckets: &mut Vec<pb::Bucket>, more: impl IntoIterator
 }
 
 /// Merges counts by name, and sorts the most frequent first.
-pub(super) fn add_counts(counts: &mut Vec<pb::Count>, more: impl IntoIterator<Item = pb::Count>) {
+pub(crate) fn add_counts(counts: &mut Vec<pb::Count>, more: impl IntoIterator<Item = pb::Count>) {
     for more in more {
         if let Some(known) = counts.iter_mut().find(|known| (&known.name, &known.to) == (&more.name, &more.to)) {
             known.count = known.count.saturating_add(more.count);
@@ -201,7 +240,7 @@ fn add_customers(ids: &mut Vec<String>, more: Vec<String>) {
 }
 
 /// Removes the ids of customers.
-pub(super) fn remove_examples(row: &mut pb::Figures) {
+pub(crate) fn remove_examples(row: &mut pb::Figures) {
     let pb::Figures {
         customer_ids,
         recipient_ids,
@@ -210,11 +249,13 @@ pub(super) fn remove_examples(row: &mut pb::Figures) {
         exited,
         held,
         not_sent,
+        still_not_sent,
         held_now,
         links,
         held_by,
         ..
     } = row;
-    let counts = [refused, left, exited, held, not_sent, held_now, links, held_by].into_iter().flatten();
+    let counts =
+        [refused, left, exited, held, not_sent, still_not_sent, held_now, links, held_by].into_iter().flatten();
     counts.map(|count| &mut count.customer_ids).chain([customer_ids, recipient_ids]).for_each(Vec::clear);
 }

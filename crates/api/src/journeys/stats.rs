@@ -81,8 +81,12 @@ impl JourneyService {
             JourneyServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).stats(request).await
         };
         let merge = |parts| Ok(sum(parts));
-        let sum = self.forwarder.query_all_leaders(deadline, request, here, there, merge).await?;
+        let mut sum = self.forwarder.query_all_leaders(deadline, request, here, there, merge).await?;
         check_size(sum.rows.len())?;
+        if self.system.format() < DataFormat::BROADCAST_REPORTS {
+            // Nodes of earlier releases leave this list empty.
+            sum.rows.iter_mut().for_each(|row| row.still_not_sent.clone_from(&row.not_sent));
+        }
         Ok(sum)
     }
 
@@ -95,6 +99,9 @@ impl JourneyService {
         let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
         let is_newer = is_sliced || query.combined || limit_experiments;
         self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
+        if query.by.mailbox {
+            self.system.check_format(DataFormat::BROADCAST_REPORTS)?;
+        }
         let library = self.definitions.newest();
         // Agents' replies are counted like a journey, but have no document.
         let published = query.journey.clone().filter(|id| id.as_str() != AGENT_REPLY_ID);
@@ -229,12 +236,14 @@ fn parse(request: &pb::StatsRequest) -> Result<StatsQuery, RequestError> {
             Ok(pb::Dimension::Variant) => by.variant = true,
             Ok(pb::Dimension::Channel) => by.channel = true,
             Ok(pb::Dimension::Segment) => by.segment = true,
+            Ok(pb::Dimension::MailboxProvider) => by.mailbox = true,
             Ok(pb::Dimension::Day) if by.time != Some(TimeGrain::Hour) => by.time = Some(TimeGrain::Day),
             Ok(pb::Dimension::Hour) if by.time != Some(TimeGrain::Day) => by.time = Some(TimeGrain::Hour),
             _ => {
                 return Err(invalid_field(
                     "by",
-                    "is invalid: expected any of version, step, variant, channel and segment, and at most one of day and hour",
+                    "is invalid: expected any of version, step, variant, channel, segment and mailbox provider, and at \
+                     most one of day and hour",
                 ));
             }
         }

@@ -8,7 +8,7 @@ use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{MessageStatus, SendState};
 use baton_model::text_id::CustomerId;
-use baton_model::tracking::{ReportOrigin, link_name};
+use baton_model::tracking::{OpenedBy, ReportOrigin, has_machine_mark, link_name};
 use baton_ports::errors::QueryError;
 use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_storage::records::inputs;
@@ -88,6 +88,9 @@ impl MessageService {
         let has_resubscribed = subscription
             .is_some_and(|stated| stated.value == Subscription::Subscribed && at.is_none_or(|at| stated.at <= at));
         let is_known = is_known && !(status == MessageStatus::Unsubscribed && has_resubscribed);
+        let is_first_person =
+            known.sections().ledger.sends().opened_by(&record) == Some(OpenedBy::Machine) && !has_machine_mark(&detail);
+        let is_known = is_known && !(is_first_person && status != MessageStatus::Unsubscribed);
         if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed) {
             return Ok(());
         }

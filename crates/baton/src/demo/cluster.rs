@@ -23,7 +23,6 @@ use jiff::tz::TimeZone;
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
-use super::documents;
 use baton_temporary_cluster::{TemporaryCluster, temporary_directory};
 
 /// Send ids derive from the cluster id, so it is the same on every run.
@@ -91,9 +90,9 @@ impl DemoCluster {
         Ok(Self { connection, nodes, app, email: mail, _directory: directory })
     }
 
-    /// Publishes the example journeys; returns their version.
-    pub async fn publish(&self) -> anyhow::Result<u64> {
-        let request = pb::ApplyRequest { files: documents::files(), ..pb::ApplyRequest::default() };
+    /// Publishes documents, and returns their version.
+    pub async fn publish(&self, files: Vec<pb::DocumentFile>) -> anyhow::Result<u64> {
+        let request = pb::ApplyRequest { files, ..pb::ApplyRequest::default() };
         // A retry is safe, because publishing the same documents again changes nothing.
         let applied = self
             .connection
@@ -126,6 +125,13 @@ impl DemoCluster {
                 approved => return Ok(approved.map(drop)?),
             }
         }
+    }
+
+    /// Returns the customer time.
+    pub async fn now(&self) -> anyhow::Result<Timestamp> {
+        let client = self.connection.client();
+        let stats = client.ask(pb::StatsRequest::default(), async |node, request| node.journeys().stats(request).await);
+        Ok(instant::from_pb(stats.await.map_err(baton_ctl::CliError::from)?.time.unwrap_or_default())?)
     }
 
     /// Advances customer time, and runs everything that becomes due.

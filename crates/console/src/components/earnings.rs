@@ -17,6 +17,15 @@ pub(crate) fn money(amount: f64) -> String {
     decimal(amount, if amount.abs() >= 100.0 || amount == 0.0 { 0 } else { 2 })
 }
 
+/// An amount with the sign of its currency, such as `€3,478`, or else with its code.
+pub(crate) fn priced(amount: f64, currency: &str) -> String {
+    match [("EUR", "€"), ("GBP", "£"), ("USD", "$")].into_iter().find(|(code, _)| *code == currency) {
+        Some((_, sign)) if amount < 0.0 => format!("−{sign}{}", money(-amount)),
+        Some((_, sign)) => format!("{sign}{}", money(amount)),
+        None => baton_wire::summary::money(money(amount), currency),
+    }
+}
+
 /// The heading of amounts of money.
 pub(crate) fn in_currency(heading: &str, currency: &str) -> String {
     if currency.is_empty() { heading.to_owned() } else { format!("{heading} ({currency})") }

@@ -13,7 +13,7 @@ use tonic::Status;
 use super::changes::{self, AUDIT_METHOD};
 use super::clock::TimeFormatter;
 use super::forms::PageContext;
-use super::text::prose;
+use super::text::{count_with_noun, prose};
 use crate::actions::FormAction;
 use crate::api::with_timeout;
 use crate::page_url::PageUrl;
@@ -78,11 +78,37 @@ impl HealthPanel {
         ]
     }
 
+    /// Renders one line that says that the cluster is healthy, or names its faults.
+    pub(crate) fn summary(&self) -> Markup {
+        let nodes = &self.cluster.nodes;
+        let ready = nodes.iter().filter(|node| node.ready).count();
+        let archive = self.cluster.archive.as_ref().filter(|archive| archive.restorable_time.is_some());
+        html! { p.health.good[self.findings.is_empty()].bad[!self.findings.is_empty()] {
+            @if self.findings.is_empty() {
+                span { b { "The cluster is healthy" } span.soft {
+                    " · " (ready) " of " (count_with_noun(nodes.len() as u64, "node")) " ready"
+                    @if let Some(archive) = archive { " · backed up " (format_duration(archive.age_seconds)) " ago" }
+                } }
+            } @else {
+                span { b { "The cluster is unhealthy" } @for finding in &self.findings { " · " (prose(&finding.text)) } }
+            }
+            a.action href=(PageUrl::new("cluster")) { "Cluster" }
+        } }
+    }
+
+    /// Renders each fault with the changes before it, followed by the [notices](Self::notices).
     pub(crate) fn alarms(&self, context: PageContext<'_>) -> Markup {
         html! {
             @for (index, Finding { text, since }) in self.findings.iter().enumerate() {
                 div.note.alarm.bad { p { (prose(text)) } (self.preceding_changes(&format!("alarm{index}"), since.map(|since| since.seconds))) }
             }
+            (self.notices(context))
+        }
+    }
+
+    /// Renders the warnings about delivery, and the kill switches that are on.
+    pub(crate) fn notices(&self, context: PageContext<'_>) -> Markup {
+        html! {
             @for warning in health::delivery_warnings(&self.cluster) {
                 div.note.wait { p { (prose(&warning)) } }
             }

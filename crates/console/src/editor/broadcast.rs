@@ -21,7 +21,7 @@ use crate::components::time_zones::{zone_link, zone_options};
 use crate::pages::journey::sending;
 
 pub(super) const SCHEDULE_PATH: &str = "entry.schedule.at";
-const AUDIENCE_PATH: &str = "entry.schedule.audience";
+pub(super) const AUDIENCE_PATH: &str = "entry.schedule.audience";
 
 const SPREADS: [(&str, &str); 5] =
     [("", "All at once"), ("10m", "10 minutes"), ("30m", "30 minutes"), ("2h", "2 hours"), ("8h", "8 hours")];

@@ -21,11 +21,11 @@ use crate::visitor::ConsoleVisitor;
 
 /// The content security policy of a preview: no scripts and no forms. Unlike a sent email it loads images, because its
 /// author must see them. It keeps its origin, so that the console's script can read its height and scroll position.
-const PREVIEW_CSP: &str = "sandbox allow-same-origin; default-src 'none'; style-src 'unsafe-inline'; \
-                           img-src data: https: http:; frame-ancestors 'self'";
+pub(crate) const PREVIEW_CSP: &str = "sandbox allow-same-origin; default-src 'none'; style-src 'unsafe-inline'; \
+                                      img-src data: https: http:; frame-ancestors 'self'";
 
 /// The id of the sample customer, and of the template that shows the brand.
-const SAMPLE_ID: &str = "baton-sample";
+pub(crate) const SAMPLE_ID: &str = "baton-sample";
 
 /// The most test messages that one button sends.
 pub(super) const TESTS_MAX: usize = 10;

@@ -36,6 +36,7 @@ const STATUSES: [(&str, &str); 5] = [
     ("replied", "was answered"),
     ("bounced", "bounced"),
 ];
+const OPENERS: [(&str, &str); 3] = [("", "does not matter"), ("person", "a person"), ("machine", "machines only")];
 
 /// What a rule tests, which decides the conditions that can be added.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -132,7 +133,8 @@ fn inputs(form: &DocumentForm<'_>, here: &str, about: RuleSubject) -> Markup {
             (form.select(FieldCodec::Optional, &at("journey"), "A message of", &form.options("Journey", "any journey")))
             (form.select(FieldCodec::Optional, &at("status"), "Status", &STATUSES))
             (form.duration(&at("within"), "In the last"))
-            (form.unshown_fields(&whole, "journey status within"))
+            (form.select(FieldCodec::Optional, &at("opened_by"), "Opened by", &OPENERS))
+            (form.unshown_fields(&whole, "journey status within opened_by"))
         },
         ("score", _) => {
             (form.reference(FieldCodec::Required, &at("id"), "Score", "Score"))

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::comparison::PROPERTIES;
 use super::defaults::{self, SMS};
 use super::draft::{EditorDraft, path};
-use super::{broadcast, copies, split_name, subjects};
+use super::{broadcast, copies, non_openers, split_name, subjects};
 use crate::actions::{self, FormAction};
 use crate::api::display_name;
 use crate::components::forms::PageContext;
@@ -183,6 +183,9 @@ pub(crate) async fn create(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<P
             }
             Some((.., text)) => fill(&mut draft, text, None)?,
             None => copies::duplicate(&visitor.api, &mut draft, original).await?,
+        }
+        if !form.get("again").is_empty() {
+            non_openers::narrow(&mut draft, form)?;
         }
         let typed = form.get("name").trim();
         if typed != id && matches!(kind, "Journey" | "Broadcast" | "Segment" | "Template" | "Topic") {

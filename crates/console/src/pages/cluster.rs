@@ -1,5 +1,6 @@
-//! The nodes, their shard replicas, and the operations in progress.
+//! The nodes, their shard replicas, the operations in progress, and the throughput.
 
+mod activity;
 mod operations;
 
 use baton_model::number::format_duration;
@@ -26,9 +27,10 @@ const NOT_READY: (&str, &str) = ("away", "not ready");
 
 pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let mut client = context.visitor.api.cluster();
-    let (health, listed) = futures::join!(
+    let (health, listed, activity) = futures::join!(
         HealthPanel::load(context.visitor),
-        client.list_operations(with_timeout(HEALTH_TIMEOUT, admin::ListOperationsRequest {}))
+        client.list_operations(with_timeout(HEALTH_TIMEOUT, admin::ListOperationsRequest {})),
+        activity::render(context)
     );
     let health = health?;
     let listed = listed.map(|listed| listed.into_inner().operations);
@@ -60,6 +62,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 }
             }
         }
+        (activity)
     };
     let about = html! { p.soft {
         (health.pill()) " " @if !moving.is_empty() { span.pill.now { (count_with_noun(moving.len() as u64, "operation")) " in progress" } " " }

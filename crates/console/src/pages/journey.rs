@@ -12,15 +12,14 @@ use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
 use super::publish::PUBLISH_TIMEOUT;
-use super::{ConsolePage, NavSection};
+use super::{ConsolePage, NavSection, report};
 use crate::actions::FormAction;
-use crate::api::{ConsoleApi, display_name, with_timeout};
+use crate::api::{display_name, with_timeout};
 use crate::components::chart::TimeAxis;
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::{PageContext, filter_select};
 use crate::components::stats::{availability_notice, counts, headline_row, reasons, sum_by_name};
 use crate::components::text::{decimal, number, percent, spaced};
-use crate::editor::broadcast;
 use crate::editor::starters::NAME_CHARS_MAX;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
@@ -88,10 +87,11 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let api = &context.visitor.api;
     let page = context.page;
     let journey = api.journey(page.get("id"), page.number("version")).await?;
-    let (split, variant) = variants(&journey)
-        .find(|(name, ..)| name == page.get("variant"))
-        .map(|(_, split, id)| (split, id))
-        .unwrap_or_default();
+    let asks_for_steps = ["view", "step", "version"].iter().any(|name| !page.get(name).is_empty());
+    if journey.is_broadcast && !(asks_for_steps && report::has_further_steps(&journey)) {
+        return Box::pin(report::show(context, &journey)).await;
+    }
+    let (split, variant) = chosen_variant(&journey, page);
     let by_step = pb::StatsRequest {
         journey: journey.id.clone(),
         version: page.number("version"),
@@ -134,28 +134,27 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 section.sheet {
                     div.apart {
                         h2 { "Steps" }
-                        a href=(view.page.clone().with("view", if is_list { "" } else { "list" })) {
+                        a href=(view.page.clone().with("view", if is_list { "picture" } else { "list" })) {
                             (if is_list { "Show as a picture" } else { "Show as a list" })
                         }
                     }
                     div #steps.wide data-region { @if is_list { (list::render(&view)) } @else { (diagram::render(&view)) } }
                 }
-                div #experiments data-region { (experiments::render(context, &journey, &stats.experiments)) }
+                div #experiments data-region { (experiments::render(context, &journey, sending.as_ref(), &stats.experiments)) }
             }
             aside #detail data-region aria-label="Details" { (detail) }
         }
     };
-    let text = broadcast_text(api, &journey).await;
     let about = html! { p.soft {
         (state(&journey, sending.as_ref())) " " (journey.category) " · version " (journey.version)
         @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } }
-        @if let Some(line) = broadcast_line(&text) { " · " bdi { (line) } }
     } };
     let documents = api.documents("Journey").await?;
     let sign_up = sign_up::links(api, &journey).await;
     let body = html! { (sign_up.unwrap_or_default()) (body) };
     Ok(ConsolePage {
         subtitle: about,
+        tabs: report::tabs(&journey, true),
         ..ConsolePage::new(NavSection::for_kind(kind(&journey)), display_name(&documents, "Journey", &journey.id), body)
             .live()
     })
@@ -189,19 +188,6 @@ pub(crate) async fn perform(visitor: &ConsoleVisitor, form: &PageUrl, action: Fo
     Ok(())
 }
 
-/// The document of a broadcast, which has its time and audience. Empty for other journeys, and if it is unavailable.
-pub(super) async fn broadcast_text(api: &ConsoleApi, journey: &pb::Journey) -> String {
-    if !journey.is_broadcast {
-        return String::new();
-    }
-    api.document("Journey", &journey.id, journey.version).await.unwrap_or_default().text
-}
-
-/// Describes a broadcast, such as `To regulars, on Monday 2 March 2026 at 09:00 local time`.
-pub(super) fn broadcast_line(text: &str) -> Option<String> {
-    Some(format!("To {}, {}", broadcast::audience(text), broadcast::time(text)?))
-}
-
 pub(super) fn state(journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> Markup {
     if let Some(broadcast) = sending {
         return sending::pill(broadcast);
@@ -214,8 +200,14 @@ pub(super) fn state(journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> M
     }
 }
 
+/// Returns the step and the id of the variant that the URL names. Both are empty if it names none.
+pub(super) fn chosen_variant(journey: &pb::Journey, page: &PageUrl) -> (String, String) {
+    let chosen = variants(journey).find(|(name, ..)| name == page.get("variant"));
+    chosen.map(|(_, split, id)| (split, id)).unwrap_or_default()
+}
+
 /// Returns each variant as `(name in the URL, step id, variant id)`.
-fn variants(journey: &pb::Journey) -> impl Iterator<Item = (String, String, String)> {
+pub(super) fn variants(journey: &pb::Journey) -> impl Iterator<Item = (String, String, String)> {
     let splits = journey.steps.iter().filter(|step| step.kind == "split");
     splits.flat_map(|step| {
         step.ways.iter().map(|edge| (format!("{}: {}", step.id, edge.when), step.id.clone(), edge.when.clone()))
@@ -239,20 +231,32 @@ fn render_controls(context: PageContext<'_>, journey: &pb::Journey, sending: Opt
                 a.button href=(PageUrl::editor(kind(journey), &journey.id)) {
                     (if context.visitor.may_call(FormAction::CreateDraft.method()) { "Edit" } else { "View document" })
                 }
-            } @else { (context.button(FormAction::CreateDraft, &[("journey", &journey.id)], "Restore as a draft")) }
+            }
             a.button href=(PageUrl::new("versions").with("id", &journey.id)) { "Versions" }
-            @let name = html! { label { "Name of the copy" input name="name" required maxlength=(NAME_CHARS_MAX); } };
-            (context.confirmed(FormAction::CreateDraft, &[("kind", kind(journey)), ("original", &journey.id)], "Duplicate", &name))
+            (duplicate(context, journey))
             @if journey.hold.is_none() && sending.is_none() {
                 @let terms = "Customers stay at their step and no messages are sent. Exits and goals still apply.";
                 (context.with_duration(FormAction::EnableKillSwitch, &about, "Pause", terms))
             }
-            @if journey.state != "deleted" { (archive(context, journey)) }
+            (archive_or_restore(context, journey))
         }
     }
 }
 
-fn archive(context: PageContext<'_>, journey: &pb::Journey) -> Markup {
+pub(super) fn duplicate(context: PageContext<'_>, journey: &pb::Journey) -> Markup {
+    let name = html! { label { "Name of the copy" input name="name" required maxlength=(NAME_CHARS_MAX); } };
+    context.confirmed(
+        FormAction::CreateDraft,
+        &[("kind", kind(journey)), ("original", &journey.id)],
+        "Duplicate",
+        &name,
+    )
+}
+
+pub(super) fn archive_or_restore(context: PageContext<'_>, journey: &pb::Journey) -> Markup {
+    if journey.state == "deleted" {
+        return context.button(FormAction::CreateDraft, &[("journey", &journey.id)], "Restore as a draft");
+    }
     let inputs = html! {
         p.soft { "No more customers can enter. The statistics remain, and you can restore it." }
         label { "Customers who are in it" select name="exit" {

@@ -1,16 +1,14 @@
 //! All journeys or all broadcasts, with their recent statistics.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
-use futures::future::join_all;
 use maud::{Markup, html};
 
-use super::journey::{broadcast_line, broadcast_text, sending, state};
-use super::{ConsolePage, NavSection, library, proposals};
+use super::journey::state;
+use super::{ConsolePage, NavSection, broadcasts, library, proposals};
 use crate::api::{ConsoleApi, display_name};
 use crate::components::chart::TimeAxis;
 use crate::components::forms::PageContext;
@@ -22,59 +20,77 @@ use crate::page_url::PageUrl;
 
 const TREND_DAYS: u32 = 14;
 
-/// Ended broadcasts show their time and audience only within this many rows, because each takes an API call.
-const DESCRIBED_MAX: usize = 30;
-
 /// The list is shown without proposals if they take longer than this.
 const PROPOSALS_WAIT_MAX: Duration = Duration::from_secs(1);
 
 pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let api = &visitor.api;
     let mut journeys = visitor.api.journeys();
-    let by_day = pb::StatsRequest { days: TREND_DAYS, by: vec![pb::Dimension::Day.into()], ..Default::default() };
-    let kind = if page.page == "broadcasts" { "Broadcast" } else { "Journey" };
-    let section = NavSection::for_kind(kind);
-    let (drafts, listed, totals, days) = futures::join!(
-        library::drafts(visitor, section),
+    let shows_broadcasts = page.page == "broadcasts";
+    let kind = if shows_broadcasts { "Broadcast" } else { "Journey" };
+    let (drafts, listed, totals, documents) = futures::join!(
+        library::drafts(visitor, NavSection::for_kind(kind)),
         journeys.list(pb::ListJourneysRequest::default()),
         api.stats(pb::StatsRequest::default()),
-        api.stats(by_day)
+        api.documents("Journey")
     );
     let mut listed = listed?.into_inner().journeys;
-    let days = days.unwrap_or_default();
-    let nothing = pb::Figures::default();
+    let documents = documents?;
     let by_id: BTreeMap<_, _> = totals.iter().flat_map(|totals| &totals.rows).map(|row| (&row.journey, row)).collect();
     let is_archived = |id: &str| id != AGENT_REPLY_ID && listed.iter().all(|journey| journey.id != id);
     let archived: Vec<_> = by_id.keys().filter(|id| is_archived(id)).collect();
-    listed.retain(|journey| journey.is_broadcast == (section == NavSection::Broadcasts));
-    if section == NavSection::Broadcasts {
-        listed.sort_by_key(|journey| (journey.state == "ended", Reverse(journey.version)));
+    listed.retain(|journey| journey.is_broadcast == shows_broadcasts);
+    let pending = pending_proposals(api, kind, &listed).await;
+    let (table, about) = if shows_broadcasts {
+        let about = "Opens leave out machines. Orders and revenue are credited to the last message before them.";
+        (broadcasts::table(api, &documents).await?, about)
     } else {
-        // Journeys that no customer has entered come last.
-        listed.sort_by_key(|journey| by_id.get(&journey.id).is_none_or(|row| row.entered + row.waiting == 0));
+        let about = "Conversion is the share of enrolments that have reached the goal.";
+        (table(api, listed, &by_id, &documents).await, about)
+    };
+    let body = html! {
+        (availability_notice(&totals))
+        (drafts)
+        (pending)
+        div.sheet { (table) }
+        @if !archived.is_empty() { details.sheet {
+            summary.count { span { "Archived journeys and broadcasts" } span.num { (archived.len()) } }
+            ul.some { @for id in archived { li { a href=(PageUrl::journey(id)) { bdi { (id) } } } } }
+        } }
+    };
+    Ok(library::page(visitor, kind, body).subtitle(about))
+}
+
+async fn table(
+    api: &ConsoleApi,
+    mut listed: Vec<pb::Journey>,
+    totals: &BTreeMap<&String, &pb::Figures>,
+    documents: &[pb::Definition],
+) -> Markup {
+    if listed.is_empty() {
+        return library::empty("Journey");
     }
-    let described = listed.iter().filter(|journey| journey.state != "ended").count().max(DESCRIBED_MAX);
-    let texts = join_all(listed.iter().take(described).map(|journey| broadcast_text(api, journey)));
-    let (texts, pending) = futures::join!(texts, pending_proposals(api, kind, &listed));
-    let sending = if section == NavSection::Broadcasts { sending::list(api, "").await } else { Vec::new() };
-    let documents = api.documents("Journey").await?;
+    // Journeys that no customer has entered come last.
+    listed.sort_by_key(|journey| totals.get(&journey.id).is_none_or(|row| row.entered + row.waiting == 0));
+    let by_day = pb::StatsRequest { days: TREND_DAYS, by: vec![pb::Dimension::Day.into()], ..Default::default() };
+    let days = api.stats(by_day).await.unwrap_or_default();
     let axis = TimeAxis::days(&days, TREND_DAYS);
-    let rows = html! { @for (index, journey) in listed.iter().enumerate() {
-        @let text = texts.get(index).map_or("", String::as_str);
-        @let all = by_id.get(&journey.id).copied().unwrap_or(&nothing);
+    let nothing = pb::Figures::default();
+    let rows = html! { @for journey in &listed {
+        @let all = totals.get(&journey.id).copied().unwrap_or(&nothing);
         tr {
             td {
                 a href=(PageUrl::journey(&journey.id)) {
-                    b { bdi { (display_name(&documents, "Journey", &journey.id)) } }
+                    b { bdi { (display_name(documents, "Journey", &journey.id)) } }
                 }
                 br;
                 span.soft {
-                    bdi { (broadcast_line(text).as_ref().unwrap_or(&journey.entry)) }
+                    bdi { (journey.entry) }
                     @if !journey.owner.is_empty() { " · " bdi { (journey.owner) } }
                 }
             }
             td {
-                (state(journey, sending.iter().find(|it| it.id == journey.id)))
+                (state(journey, None))
                 @if all.stuck > 0 { " " span.pill.bad { (number(all.stuck)) " stuck" } }
             }
             td.num { (number(all.entered)) }
@@ -84,27 +100,8 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
             td.trend { @if all.entered > 0 { (axis.bars("entered", days.rows.iter().filter(|row| row.journey == journey.id), |row| row.entered)) } }
         }
     } };
-    let body = html! {
-        (availability_notice(&totals))
-        (drafts)
-        (pending)
-        div.sheet {
-            @if listed.is_empty() {
-                (library::empty(kind))
-            } @else {
-                (table_with_numbers(
-                    &[kind, "State", "Entered", "Waiting", "Sent", "Conversion", &format!("Entries in {TREND_DAYS} days")],
-                    2..6,
-                    &rows,
-                ))
-            }
-        }
-        @if !archived.is_empty() { details.sheet {
-            summary.count { span { "Archived journeys and broadcasts" } span.num { (archived.len()) } }
-            ul.some { @for id in archived { li { a href=(PageUrl::journey(id)) { bdi { (id) } } } } }
-        } }
-    };
-    Ok(library::page(visitor, kind, body).subtitle("Conversion is the share of enrolments that have reached the goal."))
+    let trend = format!("Entries in {TREND_DAYS} days");
+    table_with_numbers(&["Journey", "State", "Entered", "Waiting", "Sent", "Conversion", &trend], 2..6, &rows)
 }
 
 /// Renders users' open proposals that change one of the listed journeys, or whose title names `kind`, as proposals from

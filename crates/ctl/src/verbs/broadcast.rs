@@ -1,8 +1,12 @@
 //! `baton broadcast`
 
+mod report;
+
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
+use baton_wire::rates::{RateKind, open_rate};
 
+use super::amounts::money;
 use super::by::by;
 use crate::display::format_time;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
@@ -10,10 +14,18 @@ use crate::{CliError, ClusterConnection, CommandOutput, table};
 /// Show and control broadcasts.
 #[derive(Debug, clap::Subcommand)]
 pub enum BroadcastVerb {
-    /// List broadcasts with their state and progress
+    /// List broadcasts with their state, progress and results
     List {
         /// Show only this broadcast, even if it is deleted
         id: Option<String>,
+    },
+    /// Show how a broadcast did, compared with earlier ones
+    Report {
+        /// ID of the broadcast's journey
+        id: String,
+        /// Only customers whom this split step assigned to this variant
+        #[arg(long, num_args = 2, value_names = ["STEP", "VARIANT"])]
+        variant: Vec<String>,
     },
     /// Pause a broadcast until you resume it
     Pause {
@@ -51,6 +63,13 @@ impl BroadcastVerb {
                 let list = client.ask(request, async |node, request| node.broadcasts().list(request).await).await?;
                 return Ok(CommandOutput::new(json::from_pb(&list), text(&list.broadcasts)));
             }
+            Self::Report { id, variant } => {
+                let [split, variant] = [0, 1].map(|index| variant.get(index).cloned().unwrap_or_default());
+                let request = pb::GetBroadcastReportRequest { workspace: 0, id, split, variant };
+                let report =
+                    client.ask(request, async |node, request| node.broadcasts().get_report(request).await).await?;
+                return Ok(CommandOutput::new(json::from_pb(&report), report::text(&report)));
+            }
             Self::Pause { target, reason } => {
                 client.ask(change(target, reason), async |node, request| node.broadcasts().pause(request).await).await?
             }
@@ -74,6 +93,7 @@ fn text(broadcasts: &[pb::Broadcast]) -> String {
         let count = |of: fn(pb::BroadcastProgress) -> u64| {
             broadcast.progress.map_or_else(|| "?".to_owned(), |progress| of(progress).to_string())
         };
+        let revenue = RateKind::Revenue.find(&broadcast.rates).and_then(|rate| rate.amount);
         [
             broadcast.id.clone(),
             broadcast.state.clone(),
@@ -83,10 +103,25 @@ fn text(broadcasts: &[pb::Broadcast]) -> String {
             count(|it| it.unknown),
             format_time(broadcast.start_time),
             format_time(broadcast.end_time),
+            report::cell(open_rate(&broadcast.rates)),
+            report::cell(RateKind::Clicked.find(&broadcast.rates)),
+            revenue.map_or_else(|| "-".to_owned(), money),
         ]
     };
     table(
-        ["BROADCAST", "STATE", "SENT", "WAITING", "NOT SENT", "UNKNOWN", "FIRST ENTRY", "LAST ENTRY"],
+        [
+            "BROADCAST",
+            "STATE",
+            "SENT",
+            "WAITING",
+            "NOT SENT",
+            "UNKNOWN",
+            "FIRST ENTRY",
+            "LAST ENTRY",
+            "OPENED",
+            "CLICKED",
+            "REVENUE",
+        ],
         broadcasts.iter().map(row),
     )
 }

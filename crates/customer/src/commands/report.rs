@@ -14,7 +14,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::time::saturating_add;
-use baton_model::tracking::link_name;
+use baton_model::tracking::{OpenedBy, has_machine_mark, link_name};
 use baton_stats::{CounterKind, CounterValue};
 use jiff::{SignedDuration, Timestamp};
 
@@ -54,6 +54,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let detail = report.detail.clone();
     turn.open_input(DecisionCause::Outcome(send), HistoryInput::Report { send, status, reported_at: at, detail });
     let source = if report.detail.is_empty() { "report" } else { &report.detail };
+    record_opener(turn, send, report);
     apply_status(turn, send, &StatusChange { status, at, source, all_channels_of_kind: false });
     if status == MessageStatus::Clicked {
         count_click(turn, send, &report.detail);
@@ -114,6 +115,20 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
             goals::observe_report(turn, &send, &statuses);
         }
     }
+}
+
+/// Records whether only machines have opened the message. It must run before the report's status is applied, because
+/// that makes a machine's open look like a person's.
+fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) {
+    let Some(send) = turn.state.ledger.get(id).filter(|_| turn.supports(DataFormat::BROADCAST_REPORTS)) else { return };
+    let is_machine = has_machine_mark(&report.detail);
+    let is_open = matches!(report.status, MessageStatus::Opened | MessageStatus::Clicked);
+    let opener = match turn.state.ledger.sends().opened_by(&send) {
+        None if is_machine => OpenedBy::Machine,
+        Some(OpenedBy::Machine) if is_open && !is_machine => OpenedBy::Person,
+        _ => return,
+    };
+    turn.govern(|ledger, _, _| Arc::make_mut(ledger).set_opened_by(id, opener));
 }
 
 /// Counts the first click on each link of a message, on the day on which the message was sent.

@@ -15,7 +15,7 @@ use baton_model::decision::EnrolmentRef;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::send::SendState;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId, StepId};
-use baton_stats::{CounterDelta, CounterKey, CounterKind, CounterValue, StatsScope, StatsSubject};
+use baton_stats::{CounterDelta, CounterKey, CounterKind, CounterValue, MailboxProvider, StatsScope, StatsSubject};
 use jiff::Timestamp;
 
 use super::Customer;
@@ -176,11 +176,13 @@ struct FactDimensions<'p> {
     segments: &'p [SegmentId],
     /// The message's channel. Gauges ignore it.
     channel: Option<&'p ChannelId>,
+    /// The mailbox provider, for the outcome of an email.
+    mailbox: Option<MailboxProvider>,
 }
 
 impl<'p> FactDimensions<'p> {
     fn for_journey(journey: &'p JourneyId, version: DefinitionsVersion) -> Self {
-        Self { journey, version, step: None, variants: &[], segments: &[], channel: None }
+        Self { journey, version, step: None, variants: &[], segments: &[], channel: None, mailbox: None }
     }
 }
 
@@ -246,8 +248,12 @@ impl FactCollector<'_> {
         let subject = self.subject(dimensions.journey, dimensions.version);
         let (segments, channel) =
             if measure.is_gauge() { (&[][..], None) } else { (dimensions.segments, dimensions.channel) };
-        let counter_key =
-            CounterKey { step: dimensions.step.cloned(), channel: channel.cloned(), ..CounterKey::new(measure) };
+        let counter_key = CounterKey {
+            step: dimensions.step.cloned(),
+            channel: channel.cloned(),
+            mailbox: dimensions.mailbox,
+            ..CounterKey::new(measure)
+        };
         let fact = CounterDelta { subject, at, key: counter_key, amount };
         for segment in segments {
             let mut copy = fact.clone();

@@ -14,6 +14,10 @@ use crate::suppression::{SuppressionCause, SuppressionEntry, SuppressionRecord, 
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::TopicId;
 
+/// How the detail of a refusal describes a bounce and a complaint. Statistics recognise the cause by these words.
+pub(super) const ADDRESS_BOUNCED: &str = "the address bounced";
+pub(super) const RECIPIENT_COMPLAINED: &str = "the recipient complained";
+
 /// A recipient's records in the suppression list, for one type of channel.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecipientSuppressions {
@@ -123,8 +127,8 @@ fn refusal_reason(SuppressionEntry { cause, scope, at, by, .. }: &SuppressionEnt
     let (code, what) = match cause {
         SuppressionCause::Stop => (ReasonCode::Unsubscribed, "the number replied STOP".to_owned()),
         SuppressionCause::Unsubscribe => (ReasonCode::Unsubscribed, format!("the address unsubscribed from {scope}")),
-        SuppressionCause::Bounce => (ReasonCode::SuppressionList, "the address bounced".to_owned()),
-        SuppressionCause::Complaint => (ReasonCode::SuppressionList, "the recipient complained".to_owned()),
+        SuppressionCause::Bounce => (ReasonCode::SuppressionList, ADDRESS_BOUNCED.to_owned()),
+        SuppressionCause::Complaint => (ReasonCode::SuppressionList, RECIPIENT_COMPLAINED.to_owned()),
         SuppressionCause::Manual => (ReasonCode::SuppressionList, format!("the address was suppressed for {scope}")),
     };
     Reason::new(code, format!("{what} at {at:.0}, by {by}"))

@@ -103,6 +103,20 @@ fn state_changes_do_not_duplicate_a_send() {
 }
 
 #[test]
+fn an_open_by_a_machine_survives_a_merge_and_ends_with_its_send() {
+    let with_machine_open = |id| {
+        let mut sends: CustomerSends = [send(id, accepted(0))].into_iter().collect();
+        sends.set_opened_by(SendId(id), OpenedBy::Machine);
+        sends
+    };
+    let mut sends = with_machine_open(1);
+    sends.absorb(&with_machine_open(2));
+    assert_eq!(*sends.machine_opens(), [SendId(1), SendId(2)].into());
+    sends.retain_ended(|send| send.id == SendId(2));
+    assert_eq!(sends, with_machine_open(2));
+}
+
+#[test]
 fn sends_that_count_against_caps_are_listed_newest_first() {
     let dead = SendState::Dead { at: at(7), maybe_delivered: true };
     let states = [accepted(5), accepted(9), SendState::Expired { at: at(8) }, dead, accepted(6)];

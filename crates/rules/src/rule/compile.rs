@@ -292,7 +292,7 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         }
         let window = EventWindow::compile(message.within.as_ref(), None, None, self.errors)?;
         self.reads.zone |= window.reads_zone();
-        let MessageRuleDocument { journey, step, channel, .. } = message.clone();
+        let MessageRuleDocument { journey, step, channel, opened_by, .. } = message.clone();
         self.refer_to_window(message.within.map(ReferenceTarget::MessageWindow));
         self.errors.add_reference(ReferenceTarget::Reports {
             journey: journey.clone(),
@@ -302,8 +302,12 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         if message.times.is_some() {
             self.errors.add_reference_at("times", ReferenceTarget::Format(DataFormat::LEARNING));
         }
+        if opened_by.is_some() {
+            self.errors.add_reference_at("opened_by", ReferenceTarget::Format(DataFormat::BROADCAST_REPORTS));
+        }
         let times = self.at("times", |compiler| compiler.times(message.times))?;
-        Some(MessageCondition { journey, step, channel, statuses, window, times, is_counted: message.times.is_some() })
+        let is_counted = message.times.is_some();
+        Some(MessageCondition { journey, step, channel, opened_by, statuses, window, times, is_counted })
     }
 
     fn score(&mut self, ScoreRuleDocument { id, at_least, at_most }: &ScoreRuleDocument) -> Option<ScoreCondition> {

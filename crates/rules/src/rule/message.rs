@@ -4,7 +4,9 @@ use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
 use baton_model::send::{MessageStatus, OutboundMessage};
+use baton_model::sends::CustomerSends;
 use baton_model::text_id::{ChannelId, JourneyId, StepId};
+use baton_model::tracking::OpenedBy;
 use baton_model::value::Value;
 
 use super::condition::RuleEvaluator;
@@ -20,6 +22,7 @@ pub(super) struct MessageCondition {
     pub(super) journey: Option<JourneyId>,
     pub(super) step: Option<StepId>,
     pub(super) channel: Option<ChannelId>,
+    pub(super) opened_by: Option<OpenedBy>,
     /// The statuses that count. Never empty.
     pub(super) statuses: Vec<MessageStatus>,
     pub(super) window: EventWindow,
@@ -36,7 +39,7 @@ impl RuleEvaluator<'_, '_> {
             return RuleOutcome::steady(false);
         }
         let mut times = Vec::new();
-        for send in sends.iter().filter(|send| message.matches(send)) {
+        for send in sends.iter().filter(|send| message.matches(send, sends)) {
             let reached = message.statuses.iter().filter_map(|status| send.reached_at(*status));
             if message.is_counted {
                 times.extend(reached.min());
@@ -59,10 +62,11 @@ impl RuleEvaluator<'_, '_> {
 }
 
 impl MessageCondition {
-    fn matches(&self, send: &OutboundMessage) -> bool {
+    fn matches(&self, send: &OutboundMessage, sends: &CustomerSends) -> bool {
         self.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey)
             && self.step.as_ref().map_or(send.kind.is_to_customer(), |step| *step == send.kind.step)
             && self.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel)
+            && self.opened_by.is_none_or(|opener| sends.opened_by(send) == Some(opener))
     }
 }
 
@@ -78,6 +82,11 @@ impl fmt::Display for MessageCondition {
         }
         if let Some(channel) = &self.channel {
             write!(f, " on {channel}")?;
+        }
+        match self.opened_by {
+            Some(OpenedBy::Person) => f.write_str(" and opened by a person")?,
+            Some(OpenedBy::Machine) => f.write_str(" and opened only by machines")?,
+            None => {}
         }
         write_times(f, &self.times)?;
         write!(f, "{}", self.window)

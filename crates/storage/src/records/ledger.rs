@@ -10,6 +10,7 @@
 //! * Version 5 adds the data of format 7: reports about pending sends, the catalog items of sends, and the inbox.
 //! * Version 6 adds the sends whose outcome counts as unknown.
 //! * Version 7 adds the positions of inbox messages.
+//! * Version 8 adds the sends that only machines have opened.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use baton_model::inbox::InboxPosition;
 use baton_model::send::{AttemptDeferral, MessageEngagement, OutboundMessage, SendAttributes, SendState, SparseBox};
 use baton_model::sends::{CustomerSends, EndedSends};
 use baton_model::text_id::PolicyId;
+use baton_model::tracking::OpenedBy;
 use bytes::Bytes;
 use jiff::Timestamp;
 
@@ -40,9 +42,17 @@ pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
     let reports = early_reports(ledger);
     // No send is counted as unknown before all nodes read version 6.
     let has_unknown = !ledger.unknown().is_empty();
-    if has_unknown || !reports.is_empty() || !ledger.contents().is_empty() {
+    // Likewise, no open is attributed to a machine before all nodes read version 8.
+    let machine_opens = ledger.sends().machine_opens();
+    if has_unknown || !machine_opens.is_empty() || !reports.is_empty() || !ledger.contents().is_empty() {
         let SendContents { items, inbox, positions } = ledger.contents();
-        let version = if positions.is_empty() { 5 + u8::from(has_unknown) } else { 7 };
+        let version = if !machine_opens.is_empty() {
+            8
+        } else if !positions.is_empty() {
+            7
+        } else {
+            5 + u8::from(has_unknown)
+        };
         return encode_row_with(version, |out| {
             ledger.put(out);
             reports.put(out);
@@ -53,6 +63,9 @@ pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
             }
             if version >= 7 {
                 positions.put(out);
+            }
+            if version >= 8 {
+                machine_opens.iter().copied().collect::<Vec<_>>().put(out);
             }
         });
     }
@@ -82,7 +95,7 @@ pub(crate) fn read(row: &[u8]) -> Result<SendLedger, MalformedDataError> {
         }
         Some(2) => decode_row_with(2, row, |input| take_version_2(input).map(LedgerV2::into_ledger)),
         Some(3) => decode_row_with(3, row, take_version_3),
-        Some(&version @ 5..=7) => decode_row_with(version, row, |input| take_with_contents(version, input)),
+        Some(&version @ 5..=8) => decode_row_with(version, row, |input| take_with_contents(version, input)),
         _ => decode_row(VERSION, row),
     }
 }
@@ -116,6 +129,11 @@ fn take_with_contents(version: u8, input: &mut ByteReader<'_>) -> Result<SendLed
         ledger = ledger.with_unknown(Layout::take(input)?);
     }
     let positions = if version >= 7 { Layout::take(input)? } else { BTreeMap::new() };
+    if version >= 8 {
+        for send in Vec::<SendId>::take(input)? {
+            ledger.set_opened_by(send, OpenedBy::Machine);
+        }
+    }
     Ok(ledger.with_contents(SendContents { items, inbox, positions }))
 }
 

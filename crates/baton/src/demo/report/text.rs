@@ -160,7 +160,7 @@ fn ending(verbose: bool, running: Option<&DemoAddresses>) -> String {
     };
     let endpoints = endpoints[..endpoints.len().min(ENDPOINTS_MAX)].join(",");
     format!(
-        "{hint}The cluster is still running. Press Ctrl-C to stop it and delete its data.\n\
+        "{hint}The cluster is still running, with a month of generated newsletters. Press Ctrl-C to delete it.\n\
          Console   {console}\n\
          export BATON_ENDPOINT={endpoints}"
     )

@@ -17,10 +17,21 @@ pub(super) fn headline(experiments: &[pb::Experiment]) -> Option<(String, &'stat
     Some((lift(arm).unwrap_or_else(|| finding(arm).0), "lift over the hold-out"))
 }
 
-pub(super) fn render(context: PageContext<'_>, journey: &pb::Journey, experiments: &[pb::Experiment]) -> Markup {
+/// Renders the experiments. `broadcast` is the journey's state, if it is a broadcast.
+pub(in crate::pages) fn render(
+    context: PageContext<'_>,
+    journey: &pb::Journey,
+    broadcast: Option<&pb::Broadcast>,
+    experiments: &[pb::Experiment],
+) -> Markup {
+    let may_roll_out = journey.state != "deleted" && broadcast.is_none_or(|broadcast| broadcast.state != "finished");
     let has_split = journey.steps.iter().any(|step| step.kind == "split");
     html! {
-        @for experiment in experiments { section.sheet { h2 { (title(experiment)) } (results(experiment)) (roll_out(context, journey, experiment)) } }
+        @for experiment in experiments { section.sheet {
+            h2 { (title(experiment)) }
+            (results(experiment))
+            @if may_roll_out { (roll_out(context, journey, experiment)) }
+        } }
         @if journey.holdout > 0.0 && journey.goal.is_empty() {
             p.note.now { "To compare with the hold-out, give the journey a " code { "goal" } "." }
         }
@@ -80,7 +91,7 @@ fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Ex
             }
         }
     };
-    html! { @if !experiment.split.is_empty() && experiment.segment.is_empty() && journey.state != "deleted" {
+    html! { @if !experiment.split.is_empty() && experiment.segment.is_empty() {
         div.onward { (context.confirmed(FormAction::RollOut, &[("id", &journey.id), ("experiment", &experiment.split)], "Roll out", &inputs)) }
     } }
 }

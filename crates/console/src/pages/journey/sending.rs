@@ -19,7 +19,12 @@ pub(crate) async fn list(api: &ConsoleApi, id: &str) -> Vec<pb::Broadcast> {
     listed.map(|listed| listed.into_inner().broadcasts).unwrap_or_default()
 }
 
-pub(super) fn pill(broadcast: &pb::Broadcast) -> Markup {
+/// Whether the broadcast will send nothing more by itself.
+pub(in crate::pages) fn has_ended(broadcast: &pb::Broadcast) -> bool {
+    ["cancelled", "finished"].contains(&broadcast.state.as_str())
+}
+
+pub(in crate::pages) fn pill(broadcast: &pb::Broadcast) -> Markup {
     let tone = match broadcast.state.as_str() {
         "scheduled" => "now",
         "sending" => "good",
@@ -29,7 +34,7 @@ pub(super) fn pill(broadcast: &pb::Broadcast) -> Markup {
     html! { span class={ "pill " (tone) } { (broadcast.state) } }
 }
 
-pub(super) fn controls(context: PageContext<'_>, broadcast: &pb::Broadcast) -> Markup {
+pub(in crate::pages) fn controls(context: PageContext<'_>, broadcast: &pb::Broadcast) -> Markup {
     let about = [("id", broadcast.id.as_str())];
     let terms = |text: &str| html! { p.soft { (text) } };
     let pausing = terms("Its messages wait until you resume it. They then use the newest text.");
@@ -54,7 +59,7 @@ pub(super) fn controls(context: PageContext<'_>, broadcast: &pb::Broadcast) -> M
             } @else if broadcast.state != "finished" {
                 (context.with_reason(FormAction::PauseBroadcast, &about, "Pause", &pausing))
             }
-            @if !["cancelled", "finished"].contains(&broadcast.state.as_str()) {
+            @if !has_ended(broadcast) {
                 (context.confirmed(FormAction::CancelBroadcast, &about, "Cancel", &cancelling))
             }
         }

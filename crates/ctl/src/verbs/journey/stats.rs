@@ -63,6 +63,7 @@ enum GroupBy {
     Variant,
     Channel,
     Segment,
+    MailboxProvider,
     Day,
     Hour,
 }
@@ -125,6 +126,7 @@ impl JourneyStatsArgs {
             GroupBy::Variant => pb::Dimension::Variant,
             GroupBy::Channel => pb::Dimension::Channel,
             GroupBy::Segment => pb::Dimension::Segment,
+            GroupBy::MailboxProvider => pb::Dimension::MailboxProvider,
             GroupBy::Day => pb::Dimension::Day,
             GroupBy::Hour => pb::Dimension::Hour,
         };

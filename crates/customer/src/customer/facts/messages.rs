@@ -4,14 +4,21 @@
 use std::sync::Arc;
 
 use baton_governance::SendLedger;
+use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::call::CALL_CHANNEL;
+use baton_model::address::AddressHash;
 use baton_model::decision::DecisionOutcome;
 use baton_model::money::Money;
+use baton_model::permission::bounce_or_complaint;
+use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage, SendState};
+use baton_model::suppression::SuppressionCause;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::time::saturating_add;
 use baton_stats::{
-    CounterDelta, CounterKey, CounterKind, CounterValue, ObservationHorizon, ParticipantStat, StatsSubject,
+    CounterDelta, CounterKey, CounterKind, CounterValue, MailboxProvider, ObservationHorizon, ParticipantStat,
+    StatsSubject,
 };
 use jiff::Timestamp;
 
@@ -39,7 +46,8 @@ pub(super) fn count_changes(
         .history
         .iter()
         .filter_map(|row| if let HistoryInput::Report { send, .. } = row.input { Some(send) } else { None });
-    let mut ids: Vec<_> = recorded.chain(reported).collect();
+    let retried = recorded.clone().filter_map(|send| after.ledger.replaced_by_retry(send));
+    let mut ids: Vec<_> = recorded.chain(retried).chain(reported).collect();
     ids.sort_unstable();
     ids.dedup();
     let mut charged = Vec::new();
@@ -51,11 +59,16 @@ pub(super) fn count_changes(
         let old_outcomes = previous.as_ref().map(|previous| outcomes(previous, before)).unwrap_or_default();
         let new_outcomes = outcomes(&send, &after.ledger);
         let dimensions = send_dimensions(&send, &variants, &after.enrolments);
+        let mailbox = send.is_final().then(|| mailbox_provider(&send, &after.profile, facts.library)).flatten();
+        let dimensions_of = |measure: &CounterKind| FactDimensions {
+            mailbox: mailbox.filter(|_| *measure != CounterKind::Message(MessageStatus::Decided)),
+            ..dimensions
+        };
         for (at, measure) in old_outcomes.iter().filter(|outcome| !new_outcomes.contains(outcome)) {
-            facts.add(dimensions, Some(*at), measure.clone(), CounterValue::from_count(-1));
+            facts.add(dimensions_of(measure), Some(*at), measure.clone(), CounterValue::from_count(-1));
         }
         for (at, measure) in new_outcomes.into_iter().filter(|outcome| !old_outcomes.contains(outcome)) {
-            facts.count_occurrence(dimensions, at, measure, 0.0);
+            facts.count_occurrence(dimensions_of(&measure), at, measure, 0.0);
         }
         if let Some(at) = charged_at(&send, &after.ledger)
             .filter(|_| previous.as_ref().and_then(|it| charged_at(it, before)).is_none())
@@ -71,6 +84,23 @@ pub(super) fn count_changes(
             facts.count_occurrence(dimensions, decision.at, CounterKind::Held(reason.to_owned()), 0.0);
         }
     }
+}
+
+/// Returns the mailbox provider of an email's address, unless the customer's profile has never had that address.
+fn mailbox_provider(
+    send: &OutboundMessage,
+    profile: &Profile,
+    library: &DefinitionsLibrary,
+) -> Option<MailboxProvider> {
+    let channel = library.channel(&send.kind.channel, send.kind.version)?;
+    if channel.kind != ChannelKind::Email || !send.kind.is_to_customer() {
+        return None;
+    }
+    let current = channel.address(profile);
+    let Some(hash) = send.went_to else { return current.as_deref().map(MailboxProvider::for_address) };
+    let former = profile.former_addresses.iter().map(|former| former.address.as_str());
+    let mut addresses = current.as_deref().into_iter().chain(former);
+    addresses.find(|address| AddressHash::new(address) == hash).map(MailboxProvider::for_address)
 }
 
 /// When a message began to cost money: a provider has accepted it, or may have.
@@ -219,7 +249,28 @@ fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, Coun
         .into_iter()
         .filter(|status| send.reached_at(*status).is_some())
         .map(|status| (at, CounterKind::Message(status)));
-    [(send.decided_at, CounterKind::Message(MessageStatus::Decided))].into_iter().chain(end).chain(reported).collect()
+    let mut outcomes = vec![(send.decided_at, CounterKind::Message(MessageStatus::Decided))];
+    if let Some((_, CounterKind::NotSent(reason))) = &end {
+        let is_retried = ledger.is_retried(send.id);
+        let cause = exact_cause(&send.state).filter(|_| !is_retried);
+        if is_retried || cause.is_some() {
+            outcomes.push((at, CounterKind::NotSentReplaced(reason.clone())));
+        }
+        outcomes.extend(cause.map(|cause| (at, CounterKind::NotSentCause(cause.to_owned()))));
+    }
+    outcomes.extend(end.into_iter().chain(reported));
+    outcomes.extend(ledger.sends().opened_by(send).map(|opener| (at, CounterKind::Opened(opener))));
+    outcomes
+}
+
+/// Returns why a message was not sent, if its reason has several causes that call for different remedies.
+fn exact_cause(state: &SendState) -> Option<&'static str> {
+    let reason = state.reason()?;
+    match bounce_or_complaint(reason) {
+        Some(SuppressionCause::Bounce) => Some("bounced_before"),
+        Some(SuppressionCause::Complaint) => Some("complained_before"),
+        _ => (state.is_failure() && reason.code == ReasonCode::Unreachable).then_some("address_rejected"),
+    }
 }
 
 /// Adds `count` to the gauge of each pending message's state, skipping messages that are unchanged in `others`.

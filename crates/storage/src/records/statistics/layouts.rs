@@ -1,8 +1,9 @@
 //! The binary layouts of statistics: their subjects, dimensions and amounts.
 
+use baton_model::tracking::OpenedBy;
 use baton_stats::{
-    AssignmentWeighting, AttributionModel, BucketBound, CounterKey, CounterKind, CounterValue, StatsScope,
-    StatsSubject, VariantRef,
+    AssignmentWeighting, AttributionModel, BucketBound, CounterKey, CounterKind, CounterValue, MailboxProvider,
+    StatsScope, StatsSubject, VariantRef,
 };
 use baton_stats::{ExperimentCohort, ExperimentEvidence, ObservationHorizon, ParticipantStat, UnvaluedReason};
 
@@ -15,6 +16,9 @@ const SLICED: u8 = 2;
 /// The first byte of a statistic that belongs to one weighting of an experiment's variants. The weighting and the other
 /// fields follow.
 const WEIGHTED: u8 = 3;
+
+/// The first byte of a statistic that is broken down by mailbox provider. The provider and the other fields follow.
+const BY_MAILBOX: u8 = 4;
 
 layout_struct!(StatsSubject { scope, version });
 layout_enum!(StatsScope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id) });
@@ -35,6 +39,8 @@ layout_struct!(VariantRef { split, id });
 layout_struct!(CounterValue { count, value, last_customer });
 layout_newtypes!(BucketBound);
 layout_enum!(AttributionModel { 1 => FirstTouch, 2 => LastTouch, 3 => EqualShares });
+layout_enum!(MailboxProvider { 1 => Gmail, 2 => Outlook, 3 => Yahoo, 4 => Icloud, 5 => Gmx, 6 => Other });
+layout_enum!(OpenedBy { 1 => Person, 2 => Machine });
 layout_enum!(CounterKind {
     1 => Entered,
     2 => Refused(reason),
@@ -71,11 +77,18 @@ layout_enum!(CounterKind {
     33 => Spent,
     34 => Participants(horizon, statistic),
     35 => Unvalued(reason),
+    36 => Opened(opener),
+    37 => NotSentReplaced(reason),
+    38 => NotSentCause(cause),
 });
 
 impl Layout for CounterKey {
     fn put(&self, out: &mut Vec<u8>) {
-        let Self { variant, step, measure, segment, channel, weighting } = self;
+        let Self { variant, step, measure, segment, channel, mailbox, weighting } = self;
+        if mailbox.is_some() {
+            out.push(BY_MAILBOX);
+            mailbox.put(out);
+        }
         if weighting.is_some() {
             out.push(WEIGHTED);
             weighting.put(out);
@@ -91,20 +104,22 @@ impl Layout for CounterKey {
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        let (_, mailbox): (u8, _) =
+            if input.rest().first() == Some(&BY_MAILBOX) { Layout::take(input)? } else { Default::default() };
         let (_, weighting): (u8, _) =
             if input.rest().first() == Some(&WEIGHTED) { Layout::take(input)? } else { Default::default() };
         let (_, (segment, channel)): (u8, _) =
             if input.rest().first() == Some(&SLICED) { Layout::take(input)? } else { Default::default() };
         let (variant, (step, measure)) = Layout::take(input)?;
-        Ok(Self { variant, step, measure, segment, channel, weighting })
+        Ok(Self { variant, step, measure, segment, channel, mailbox, weighting })
     }
 }
 
 #[cfg(test)]
 impl crate::records::tests::generator::Generate for CounterKey {
     fn generate(choices: &mut crate::records::tests::generator::Choices<'_>) -> Self {
-        let ((segment, channel), ((variant, weighting), (step, measure))) =
+        let ((segment, (channel, mailbox)), ((variant, weighting), (step, measure))) =
             crate::records::tests::generator::Generate::generate(choices);
-        Self { variant, step, measure, segment, channel, weighting }
+        Self { variant, step, measure, segment, channel, mailbox, weighting }
     }
 }

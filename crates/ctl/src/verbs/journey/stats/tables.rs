@@ -45,12 +45,14 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
         numbers.iter().any(|number| *number > 0).then(|| prepend(name, &numbers.map(cell)))
     });
     let reasons = rows.iter().flat_map(|(name, row)| {
+        let still_not_sent = if row.still_not_sent == row.not_sent { &[][..] } else { &row.still_not_sent };
         let all = [
-            ("refused", &row.refused),
+            ("refused", row.refused.as_slice()),
             ("left", &row.left),
             ("exited", &row.exited),
             ("deferred now", &row.held_now),
             ("not sent", &row.not_sent),
+            ("still not sent", still_not_sent),
             ("held back by", &row.held_by),
             ("clicked", &row.links),
         ];
@@ -64,6 +66,10 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
     let tables = [
         non_empty_table(["GROUP", "ENTERED", "WAITING", "EXITED", "GOALS", "VALUE"], enrolments),
         non_empty_table(prepend(&"GROUP", &MESSAGE_COLUMNS.map(|(heading, _)| heading)), messages),
+        non_empty_table(
+            ["GROUP", "OPENED BY PEOPLE", "ONLY BY MACHINES"],
+            rows.iter().filter_map(|(name, row)| opens(name, row)),
+        ),
         non_empty_table(["GROUP", "OUTCOME", "REASON OR BRANCH", "COUNT"], reasons),
         non_empty_table(["GROUP", "SENDING COST", "STEP COST"], rows.iter().filter_map(|(name, row)| costs(name, row))),
         non_empty_table(
@@ -75,6 +81,10 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
     ];
     let text = tables.into_iter().flatten().collect::<Vec<_>>().join("\n\n");
     (!text.is_empty()).then_some(text)
+}
+
+fn opens(name: &str, row: &pb::Figures) -> Option<[String; 3]> {
+    (row.opened_by_machines > 0).then(|| [name.to_owned(), cell(row.opened_by_people), cell(row.opened_by_machines)])
 }
 
 fn costs(name: &str, row: &pb::Figures) -> Option<[String; 3]> {
@@ -116,6 +126,7 @@ fn name(row: &pb::Figures, zone: &TimeZone) -> String {
         (!row.segment.is_empty()).then(|| format!("in {}", row.segment)),
         (!row.step.is_empty()).then(|| row.step.clone()),
         (!row.channel.is_empty()).then(|| format!("by {}", row.channel)),
+        (!row.mailbox_provider.is_empty()).then(|| format!("at {}", row.mailbox_provider)),
         start.map(|start| zone.to_datetime(start).strftime("%Y-%m-%d %H:%M").to_string()),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(" ")

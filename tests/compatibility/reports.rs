@@ -1,0 +1,61 @@
+//! What the reports of broadcasts added to format 10.
+
+use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
+use baton_model::format::DataFormat;
+use baton_model::tracking::OpenedBy;
+use baton_stats::MailboxProvider::{Gmail, Gmx, Icloud, Other, Outlook, Yahoo};
+use baton_stats::{CounterDelta, CounterKey, CounterKind, CounterValue, StatsScope, StatsSubject};
+use baton_storage::records;
+
+use crate::analytics::check_statistics;
+use crate::golden::golden;
+use crate::samples::full_customer;
+use crate::{FORMAT_8, decision_writes, rows, stored, text};
+
+fn counters() -> impl Iterator<Item = (StatsScope, CounterKey)> {
+    let measures = [
+        CounterKind::Opened(OpenedBy::Person),
+        CounterKind::Opened(OpenedBy::Machine),
+        CounterKind::NotSentReplaced("render".to_owned()),
+        CounterKind::NotSentCause("bounced_before".to_owned()),
+        CounterKind::Unknown,
+        CounterKind::NotSent("consent".to_owned()),
+    ];
+    measures.into_iter().zip([Gmail, Outlook, Yahoo, Icloud, Gmx, Other]).map(|(measure, mailbox)| {
+        let key = CounterKey { channel: "email".parse().ok(), mailbox: Some(mailbox), ..CounterKey::new(measure) };
+        (StatsScope::Journey("news".parse().unwrap()), key)
+    })
+}
+
+#[test]
+fn statistics_of_reports_match_golden_bytes() {
+    check_statistics(counters(), "report-statistics-1.txt");
+}
+
+#[test]
+fn format_9_gets_none_of_the_statistics_of_reports() {
+    let in_format_9 = |(scope, key)| {
+        let subject = StatsSubject::unversioned(scope);
+        CounterDelta { subject, at: None, key, amount: CounterValue::from_count(1) }.in_format(DataFormat(9))
+    };
+    let kept: Vec<_> = counters().filter_map(in_format_9).map(|it| (it.key.measure, it.key.mailbox)).collect();
+    assert_eq!(kept, [(CounterKind::Unknown, None), (CounterKind::NotSent("consent".to_owned()), None)]);
+}
+
+#[test]
+fn opens_by_machines_match_golden_bytes() {
+    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let mut ledger = known.sections().ledger.clone();
+    let opened = ledger.sends().ended().iter().next().unwrap();
+    ledger.set_opened_by(opened.id, OpenedBy::Machine);
+    let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
+    decision.sections = SectionSet::LEDGER;
+    let known_rows = rows(FORMAT_8);
+    let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();
+    let written: Vec<_> = written.filter(|row| !known_rows.contains(row)).map(|row| text(&row)).collect();
+    assert_eq!(written, golden("machine-opens-1.txt", &written));
+    let directory = tempfile::tempdir().unwrap();
+    let read = records::load_customer(stored(&directory, "machine-opens-1.txt").as_ref(), known.id()).unwrap().unwrap();
+    assert_eq!(*read.sections().ledger, ledger);
+}
