@@ -13,7 +13,7 @@ use protox::prost_reflect::prost::Message as _;
 const PROTO_ROOT: &str = "../../proto";
 
 /// Every `.proto` file, relative to `PROTO_ROOT`.
-const PROTO_FILES: [&str; 27] = [
+const PROTO_FILES: [&str; 28] = [
     "baton/v1/event.proto",
     "baton/v1/fan_out.proto",
     "baton/v1/decision.proto",
@@ -32,6 +32,7 @@ const PROTO_FILES: [&str; 27] = [
     "baton/v1/sync.proto",
     "baton/v1/source.proto",
     "baton/v1/catalog.proto",
+    "baton/v1/code.proto",
     "baton/v1/inbox.proto",
     "baton/v1/suppression.proto",
     "baton/v1/contact.proto",

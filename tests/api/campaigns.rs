@@ -1,7 +1,9 @@
 //! Tests on one node with a test clock that publishing forecasts a broadcast's effect, and that mistakes can be
 //! corrected.
 
+mod codes;
 mod forecasts;
+mod recent;
 mod references;
 mod reports;
 mod states;
@@ -38,6 +40,8 @@ const TAXONOMY: &str = "
 /// Defers messages until 12:00, three hours after the start.
 const QUIET: &str = "{kind: Policy, id: quiet, applies_to: all, checks: [{quiet_hours: {from: '21:00', to: '12:00'}}]}";
 
+const NOW: &str = "entry: {schedule: {at: now}}";
+
 struct CampaignFixture {
     node: NodeProcess,
     caller: TestCaller,
@@ -45,10 +49,14 @@ struct CampaignFixture {
 
 impl CampaignFixture {
     async fn start() -> Self {
+        let shop = Self::empty().await;
+        shop.caller.apply(TAXONOMY).await;
+        shop
+    }
+
+    async fn empty() -> Self {
         let node = NodeProcess::start_with(SETTINGS).await;
-        let caller = TestCaller::new(node.endpoint().to_owned());
-        caller.apply(TAXONOMY).await;
-        Self { node, caller }
+        Self { caller: TestCaller::new(node.endpoint().to_owned()), node }
     }
 
     async fn crash(&mut self) {

@@ -132,6 +132,7 @@ async fn node_serves_reflection_health_and_metrics() {
                 "baton.v1.ApprovalService",
                 "baton.v1.BroadcastService",
                 "baton.v1.CatalogService",
+                "baton.v1.CodeService",
                 "baton.v1.ContactService",
                 "baton.v1.ConversationService",
                 "baton.v1.ImageService",

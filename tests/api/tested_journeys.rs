@@ -76,6 +76,7 @@ async fn the_tests_of_the_example_journeys_pass() {
         "examples/conversations",
         "examples/saas",
         "examples/bookings",
+        "examples/rewards",
     ] {
         let command = format!("baton test '{}/../{directory}'", env!("CARGO_MANIFEST_DIR"));
         Project::new().check(&command, 0, "passed, 0 failed").await;

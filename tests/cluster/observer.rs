@@ -5,6 +5,7 @@
 //! check to [`verdict`].
 
 mod campaign;
+mod codes;
 mod feed;
 mod grey_faults;
 mod growth;
@@ -54,6 +55,7 @@ async fn observe(
     .await;
     let campaign = TestCampaign::prepare(&fixture, &providers).await;
     sync::prepare(&campaign, &providers.ads).await;
+    codes::upload(&campaign).await;
     let consumer = feed::TestFeedConsumer::start(&campaign).await;
     let launch_and_disturb = async {
         campaign.launch().await;
@@ -76,6 +78,7 @@ async fn observe(
     violations.extend(merges::find_violations(&merges, &campaign, &providers).await);
     violations.extend(opt_outs::revived(&opt_outs, &campaign).await);
     violations.extend(check_budget(&campaign, &providers).await);
+    violations.extend(codes::find_violations(&campaign, &providers).await);
     violations.extend(sync::find_violation(&campaign, &providers.ads).await);
     violations.extend(consumer.violations(&campaign).await);
     assert!(violations.is_empty(), "{violations:#?}");

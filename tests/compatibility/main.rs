@@ -7,6 +7,7 @@
 
 mod analytics;
 mod catch_up;
+mod codes;
 mod conversations;
 mod erasures;
 mod fan_outs;

@@ -80,6 +80,7 @@ fn check_language() -> anyhow::Result<()> {
     check_examples("docs/reference/policies.md", |checks| format!("kind: Policy\nid: a\nchecks:\n{checks}"))?;
     check_examples("docs/reference/templates.md", str::to_owned)?;
     check_examples("docs/guides/catalogs.md", str::to_owned)?;
+    check_examples("docs/guides/codes.md", str::to_owned)?;
     check_running()?;
     let steps: Vec<String> = examples(JOURNEYS).into_iter().filter(|example| example.starts_with("- ")).collect();
     for step in TYPE_KEYS {

@@ -14,6 +14,7 @@ use baton_ports::attempts::OtherReplicas;
 use baton_ports::budgets::Budgets;
 use baton_ports::channel::MessageRenderer;
 use baton_ports::clock::Clock;
+use baton_ports::codes::Codes;
 use baton_ports::courier::{AdmissionBlocker, Courier};
 use baton_ports::erasure::ErasureIds;
 use baton_ports::items::ItemResolver;
@@ -49,6 +50,8 @@ pub struct ShardPorts {
     pub merges: mpsc::Sender<MergeWork>,
     /// Charges delivery attempts to the budgets of their journeys.
     pub budgets: Arc<dyn Budgets>,
+    /// Gives out single-use codes.
+    pub codes: Arc<dyn Codes>,
     /// Delivers messages through providers.
     pub courier: Arc<dyn Courier>,
     /// The published documents (journeys, segments and so on) that this node knows; replaced as a whole at each

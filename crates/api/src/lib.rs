@@ -13,6 +13,7 @@ mod backups;
 mod broadcasts;
 mod catalogs;
 mod cluster;
+mod codes;
 mod contacts;
 mod conversations;
 pub mod customers;

@@ -201,6 +201,16 @@ impl pb::peer_service_server::PeerService for PeerService {
         .await
     }
 
+    async fn draw_codes(&self, request: Request<pb::CodeDraw>) -> Result<Response<pb::CodeGrant>, Status> {
+        grpc_response(async {
+            let granted = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?
+                .run(baton_control::codes::grant(&self.definitions.system, request.into_inner()))
+                .await?;
+            Ok(granted.map_err(ClusterError::unavailable)?)
+        })
+        .await
+    }
+
     async fn change_suppressions(
         &self,
         request: Request<pb::SuppressionChanges>,

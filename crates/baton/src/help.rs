@@ -23,6 +23,7 @@ const GROUPS: &[Group] = &[
             "template",
             "image",
             "catalog",
+            "code",
             "suppression",
             "provider",
         ],
@@ -83,8 +84,8 @@ mod tests {
     use crate::program::BatonCli;
 
     /// The words that a summary may begin with. Add any imperative verb that a new command needs.
-    const VERBS: &str = "Add Advance Allow Apply Approve Back Cancel Change Check Collect Convert Count Create Delete \
-                         Describe Discard Drop End Estimate Exit Explain Export Find Fit Generate Import Initialise \
+    const VERBS: &str = "Add Advance Allow Apply Approve Back Cancel Change Check Collect Convert Correct Count Create \
+                         Delete Describe Discard Drop End Estimate Exit Explain Export Find Fit Generate Import Initialise \
                          Inspect Issue Lift List Look Manage Measure Merge Move Pause Pin Plan Preview Print Propose Publish \
                          Finish Read Register Stream Take Release Close \
                          Rebuild Record Reject Remove Render Replay Report Require Resend Restore Resume Retry Revoke Roll Rotate \

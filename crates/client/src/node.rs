@@ -8,6 +8,7 @@ use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
 use baton_wire::pb::v1::catalog_service_client::CatalogServiceClient;
+use baton_wire::pb::v1::code_service_client::CodeServiceClient;
 use baton_wire::pb::v1::contact_service_client::ContactServiceClient;
 use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -93,6 +94,11 @@ impl Node {
     /// The client of `FanOutService`.
     pub fn fan_outs(&self) -> FanOutServiceClient<Channel> {
         FanOutServiceClient::new(self.channel.clone())
+    }
+
+    /// The client of `CodeService`.
+    pub fn codes(&self) -> CodeServiceClient<Channel> {
+        CodeServiceClient::new(self.channel.clone())
     }
 
     /// The client of `ImageService`.

@@ -64,6 +64,7 @@ pub(crate) enum FormAction {
     RetryAll,
     SetUp,
     DeleteImage,
+    DeletePool,
     DeleteSegment,
     CreateKey,
     RevokeKey,
@@ -71,7 +72,7 @@ pub(crate) enum FormAction {
 }
 
 impl FormAction {
-    const ALL: [Self; 48] = [
+    const ALL: [Self; 49] = [
         Self::Conversation(AgentAction::Take),
         Self::Conversation(AgentAction::Release),
         Self::Conversation(AgentAction::Reply),
@@ -79,6 +80,7 @@ impl FormAction {
         Self::Conversation(AgentAction::Close),
         Self::SetUp,
         Self::DeleteImage,
+        Self::DeletePool,
         Self::DeleteSegment,
         Self::CreateKey,
         Self::RevokeKey,
@@ -180,6 +182,7 @@ impl FormAction {
             Self::Conversation(action) => conversations::action_metadata(action),
             Self::SetUp => ("set-up", "/baton.v1.DefinitionService/Apply", "Saved and published."),
             Self::DeleteImage => ("delete-image", "/baton.v1.ImageService/Delete", "The image is deleted."),
+            Self::DeletePool => ("delete-pool", "/baton.v1.CodeService/Delete", "The pool is deleted."),
             Self::DeleteSegment => ("delete-segment", "/baton.v1.DefinitionService/Delete", "The segment was deleted."),
             Self::CreateKey => ("create-key", "/baton.admin.v1.AccessService/CreateKey", "The key was created."),
             Self::RevokeKey => ("revoke-key", "/baton.admin.v1.AccessService/RevokeKey", "The key was revoked."),
@@ -245,6 +248,7 @@ pub(crate) async fn perform(
         }
         FormAction::SetUp => Box::pin(crate::pages::start::save::save(visitor, form)).await?,
         FormAction::DeleteImage => drop(api.images().delete(pb::DeleteImageRequest { workspace, id, by }).await?),
+        FormAction::DeletePool => drop(api.codes().delete(pb::DeletePoolRequest { workspace, pool: id, by }).await?),
         FormAction::DeleteSegment => Box::pin(library::delete_segment(visitor, &id)).await?,
         FormAction::CreateKey => return Box::pin(access::create(context, form)).await,
         FormAction::RevokeKey => drop(api.access().revoke_key(admin::RevokeKeyRequest { by, name: id }).await?),

@@ -18,6 +18,7 @@ use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
+use baton_wire::pb::v1::code_service_client::CodeServiceClient;
 use baton_wire::pb::v1::contact_service_client::ContactServiceClient;
 use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -97,6 +98,10 @@ impl ConsoleApi {
 
     pub(crate) fn contacts(&self) -> ContactServiceClient<Self> {
         ContactServiceClient::new(self.clone())
+    }
+
+    pub(crate) fn codes(&self) -> CodeServiceClient<Self> {
+        CodeServiceClient::new(self.clone())
     }
 
     pub(crate) fn images(&self) -> ImageServiceClient<Self> {

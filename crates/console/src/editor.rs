@@ -81,6 +81,7 @@ pub(crate) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 async fn page(PageContext { visitor, page }: PageContext<'_>, notice: &Markup) -> Result<ConsolePage, ConsoleError> {
     let editor = Editor::open(visitor, page).await?;
     let content = Box::pin(editor.content(&visitor.api)).await?;
+    let pools = names::pools(&visitor.api).await;
     let draft = &editor.draft;
     let state = [
         ("token", visitor.csrf_token()),
@@ -94,7 +95,7 @@ async fn page(PageContext { visitor, page }: PageContext<'_>, notice: &Markup) -
             @for (name, value) in state { input type="hidden" name=(name) value=(value); }
             div { (editor.findings()) }
             div { (content) }
-            (editor.names.suggestions())
+            (editor.names.suggestions()) (pools)
         }
         form #export action=(PageUrl::new("members.csv")) {}
     };

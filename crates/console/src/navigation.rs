@@ -24,6 +24,7 @@ pub(crate) enum NavSection {
     Policies,
     Integrations,
     Brand,
+    Codes,
     Documents,
     Access,
     Cluster,
@@ -71,6 +72,7 @@ const MENU: [&[MenuEntry]; 3] = [
             sections: &[
                 NavSection::Templates,
                 NavSection::Brand,
+                NavSection::Codes,
                 NavSection::Policies,
                 NavSection::Integrations,
                 NavSection::Documents,
@@ -86,7 +88,7 @@ const MENU: [&[MenuEntry]; 3] = [
 ];
 
 /// Each section with its label and its page.
-const SECTIONS: [(NavSection, &str, &str); 19] = [
+const SECTIONS: [(NavSection, &str, &str); 20] = [
     (NavSection::Overview, "Home", "overview"),
     (NavSection::Proposals, "Proposals", "proposals"),
     (NavSection::Approvals, "Approvals", "approvals"),
@@ -101,6 +103,7 @@ const SECTIONS: [(NavSection, &str, &str); 19] = [
     (NavSection::Segments, "Segments", "segments"),
     (NavSection::Templates, "Templates", "templates"),
     (NavSection::Brand, "Brand", "brand"),
+    (NavSection::Codes, "Codes", "codes"),
     (NavSection::Policies, "Policies and topics", "policies"),
     (NavSection::Integrations, "Integrations", "integrations"),
     (NavSection::Documents, "Documents", "publish"),

@@ -6,6 +6,7 @@ pub(crate) mod audience;
 mod audit;
 mod broadcasts;
 mod cluster;
+pub(crate) mod codes;
 pub(crate) mod conversations;
 pub(crate) mod customer;
 pub(crate) mod customers;
@@ -95,6 +96,7 @@ pub(crate) fn show<'a>(
         "brand" => return async { Ok(PageResponse::Redirect(PageUrl::editor("Brand", "default"))) }.boxed(),
         "start" => start::show(context).boxed(),
         "import" => async move { Ok(import::show(visitor)) }.boxed(),
+        "codes" => codes::show(context).boxed(),
         "images" => images::show(context).boxed(),
         "overview" => home::show(context).boxed(),
         "insights" => insights::show(context).boxed(),

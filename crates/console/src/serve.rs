@@ -35,6 +35,9 @@ const PAGE_CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self';
 /// The size limit of an ordinary form, which has ids, a reason and the URL of a page.
 const FORM_BYTES_MAX: usize = 16 * 1024;
 
+/// The forms with files, which have their own limits.
+const UPLOAD_FORMS: [&str; 3] = ["import", "images", "codes"];
+
 /// The size limit of a form with documents, which URL encoding can triple.
 const DRAFT_BYTES_MAX: usize = 3 * 4 * 1024 * 1024 + FORM_BYTES_MAX;
 
@@ -132,13 +135,13 @@ async fn post_action(
     }
     let admitted = caller.admit();
     if let Ok(visitor) = &admitted
-        && matches!(action.as_str(), "import" | "images")
+        && UPLOAD_FORMS.contains(&action.as_str())
         && !caller.is_cross_origin()
     {
-        let result = if action == "import" {
-            Box::pin(pages::import::submit(&caller, visitor, body)).await
-        } else {
-            Box::pin(pages::images::upload(&caller, visitor, body)).await
+        let result = match action.as_str() {
+            "import" => Box::pin(pages::import::submit(&caller, visitor, body)).await,
+            "codes" => Box::pin(pages::codes::upload(&caller, visitor, body)).await,
+            _ => Box::pin(pages::images::upload(&caller, visitor, body)).await,
         };
         return result
             .unwrap_or_else(|problem| problem.to_response(visitor, &PageUrl::new(&action), Some("Upload failed")));
@@ -156,9 +159,7 @@ async fn post_action(
     let form = match to_bytes(body, bytes_max).await {
         Ok(body) => PageUrl::from_encoded(&action, &body),
         // A user who is not logged in gets the login page instead of a size error.
-        Err(_) if (is_draft || matches!(action.as_str(), "import" | "images")) && admitted.is_err() => {
-            PageUrl::new(&action)
-        }
+        Err(_) if (is_draft || UPLOAD_FORMS.contains(&action.as_str())) && admitted.is_err() => PageUrl::new(&action),
         Err(_) => {
             let problem = ConsoleError::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
             return frame::standalone_page(problem.status(), "Action failed", &problem.alert());

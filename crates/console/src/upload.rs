@@ -18,8 +18,23 @@ pub(crate) struct UploadForm {
 }
 
 impl UploadForm {
-    /// Reads the form. `too_large` is the error message for a form beyond `bytes_max`.
+    /// Reads a form that needs a file. `too_large` is the error message for a form beyond `bytes_max`.
     pub(crate) async fn read(
+        caller: &HttpCaller,
+        visitor: &ConsoleVisitor,
+        body: Body,
+        bytes_max: u64,
+        too_large: &str,
+    ) -> Result<Self, ConsoleError> {
+        let upload = Self::read_optional(caller, visitor, body, bytes_max, too_large).await?;
+        if !(1..=FILES_MAX).contains(&upload.files.len()) {
+            return Err(ConsoleError::new(StatusCode::BAD_REQUEST, &format!("choose 1 to {FILES_MAX} files")));
+        }
+        Ok(upload)
+    }
+
+    /// Like [`Self::read`], but accepts any number of files.
+    pub(crate) async fn read_optional(
         caller: &HttpCaller,
         visitor: &ConsoleVisitor,
         body: Body,
@@ -46,9 +61,6 @@ impl UploadForm {
         }
         if !visitor.is_valid_csrf_token(form.get("token")) {
             return Err(ConsoleError::invalid_form_token());
-        }
-        if !(1..=FILES_MAX).contains(&files.len()) {
-            return Err(ConsoleError::new(StatusCode::BAD_REQUEST, &format!("choose 1 to {FILES_MAX} files")));
         }
         Ok(Self { form, files })
     }

@@ -11,6 +11,7 @@
 pub mod access;
 pub mod budgets;
 pub mod clock;
+pub mod codes;
 pub mod controller;
 pub mod definitions;
 pub mod load;

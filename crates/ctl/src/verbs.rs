@@ -9,6 +9,7 @@ mod by;
 mod catalog;
 mod cert;
 mod cluster;
+mod code;
 mod context;
 mod conversation;
 mod customer;
@@ -117,6 +118,9 @@ pub enum Verb {
     /// Manage the catalogs of products, prices and stock that messages show
     #[command(subcommand)]
     Catalog(catalog::CatalogVerb),
+    /// Manage the pools of single-use codes, such as coupons
+    #[command(subcommand)]
+    Code(code::CodeVerb),
     /// Upload, list and delete images for emails
     #[command(subcommand)]
     Image(image::ImageVerb),
@@ -210,6 +214,7 @@ impl Verb {
                 Self::Model(verb) => verb.run(&connect().await?).await,
                 Self::Proposal(verb) => verb.run(&connect().await?).await,
                 Self::Template(verb) => verb.run(&connect().await?).await,
+                Self::Code(verb) => verb.run(&connect().await?).await,
                 Self::Image(verb) => verb.run(&connect().await?).await,
                 Self::Catalog(verb) => verb.run(&connect().await?).await,
                 Self::Conversation(verb) => verb.run(&connect().await?).await,

@@ -1,8 +1,8 @@
 //! A customer's events: in arrival order for deduplication and retention, and by name and time for rules.
 //!
 //! Most decisions only check for duplicates. So older events are evicted from memory, and the newest are decoded only
-//! on demand. A decision that needs an evicted event is aborted, and repeated once all events are loaded. Retention
-//! removes events from both memory and disk.
+//! on demand. A decision that needs an evicted event is aborted, and repeated once the events are loaded: all of them,
+//! or only the next few if it reads backwards. Retention removes events from both memory and disk.
 
 pub(crate) mod dedup;
 pub(crate) mod entry;
@@ -38,6 +38,8 @@ pub(crate) struct EventLog {
     history: OnceCell<EventHistory>,
     /// Set when a decision needed an event that is only on disk.
     missed: Cell<bool>,
+    /// The input number from which the evicted events are needed. `None` stands for all of them.
+    needed_from: Cell<Option<u64>>,
     /// Prevents eviction. Set when something other than the state of rules has needed older events, and may need them
     /// again.
     is_pinned: Cell<bool>,
@@ -57,6 +59,10 @@ const KEPT_AFTER_EVICTION: usize = 2;
 /// allocates.
 const IN_MEMORY_MAX: usize = 3;
 
+/// The fewest evicted events that are loaded for a reader who goes backwards. Each further load quadruples the events
+/// in memory.
+const LOADED_MIN: usize = 16;
+
 impl HistorySource for EventLog {
     fn events(&self) -> &EventHistory {
         self.is_pinned.set(true);
@@ -68,7 +74,7 @@ impl EventLog {
     /// All events that rules see; `None` if some are on disk.
     fn history(&self) -> Option<&EventHistory> {
         if self.history.get().is_none() && (self.missed.get() || !self.on_disk.is_empty()) {
-            self.missed.set(true);
+            self.miss_from(0);
             return None;
         }
         Some(self.history.get_or_init(|| {
@@ -87,8 +93,14 @@ impl EventLog {
 
     /// Notes that an event on disk is needed.
     fn miss(&self) {
-        self.missed.set(true);
+        self.miss_from(0);
         self.is_pinned.set(true);
+    }
+
+    /// Notes that the events on disk are needed from this input number on.
+    fn miss_from(&self, number: u64) {
+        self.missed.set(true);
+        self.needed_from.set(Some(self.needed_from.get().map_or(number, |earlier| earlier.min(number))));
     }
 
     /// Builds the log from stored rows, which must be in input order.
@@ -121,16 +133,20 @@ impl EventLog {
         events.skip_while(move |event| event.number.0 < start).take_while(move |event| event.number.0 < end)
     }
 
-    /// Returns the range of input numbers that covers the evicted events.
+    /// Returns the range of input numbers that covers the evicted events that are needed.
     pub fn on_disk(&self) -> Range<u64> {
-        self.on_disk.iter().next().map_or(0..0, |first| first.number.0..self.on_disk.newest().0 + 1)
+        self.needed_on_disk().next().map_or(0..0, |first| first.number.0..self.on_disk.newest().0 + 1)
     }
 
-    /// Loads all evicted events from their rows, which must be in input order.
+    fn needed_on_disk(&self) -> impl Iterator<Item = EventEntry> {
+        self.on_disk.iter_from(self.needed_from.get().unwrap_or(0))
+    }
+
+    /// Loads the events of [`Self::on_disk`] from their rows, which must be in input order.
     pub fn load_rows(&mut self, events: Vec<EventEntry>) -> Result<(), MissingEventError> {
+        let mut all = EventsInMemory::with_capacity(events.len() + self.in_memory.len());
         let mut events = events.into_iter();
-        let mut all = EventsInMemory::with_capacity(self.on_disk.len() + self.in_memory.len());
-        for known in self.on_disk.iter() {
+        for known in self.needed_on_disk() {
             let event = events.find(|event| event.number >= known.number).filter(|event| event.number == known.number);
             let event = event.and_then(|event| EventInMemory::from_content(event.event));
             let event = event.ok_or(MissingEventError { number: known.number })?;
@@ -138,7 +154,7 @@ impl EventLog {
         }
         all.append(&mut self.in_memory);
         self.in_memory = all;
-        self.on_disk = EventsOnDisk::default();
+        self.on_disk.remove_from(self.needed_from.take().unwrap_or(0));
         Ok(())
     }
 
@@ -220,6 +236,18 @@ impl EventLog {
             None
         });
         visible.filter(move |event| event.occurred_at > instant).chain(on_disk)
+    }
+
+    /// Iterates over the events, last received first. Asks for the next few on disk only if the caller gets that far.
+    pub fn newest_first(&self) -> impl Iterator<Item = &StoredEvent> {
+        let visible = self.in_memory.iter().rev().filter(|(summary, _)| summary.is_visible_to_rules);
+        let on_disk = std::iter::from_fn(|| {
+            if let Some(first) = self.on_disk.start_of_newest(LOADED_MIN.max(3 * self.in_memory.len())) {
+                self.miss_from(first.0);
+            }
+            None
+        });
+        visible.map(|(_, event)| &**event.read(|_| {})).chain(on_disk)
     }
 
     /// Whether an event that occurred after `instant` satisfies `predicate`.

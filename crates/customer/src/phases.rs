@@ -27,6 +27,7 @@ pub(crate) mod rounds;
 pub(crate) mod scheduled_entries;
 pub(crate) mod segments;
 pub(crate) mod transitions;
+mod upcoming;
 pub(crate) mod waits;
 pub(crate) mod wake_sources;
 pub(crate) mod withdrawal;

@@ -173,6 +173,7 @@ impl RenderInputs {
         let zone = self.traits.remove(ZONE_TRAIT).and_then(|zone| baton_model::time::zone(zone.as_str()?));
         DeliveryPermit {
             send: send.id,
+            enrolment: send.enrolment,
             attempt: AttemptId { epoch: Epoch(0), number: 1, failed: 0 },
             is_at_most_once: false,
             journey: kind.journey.clone(),

@@ -117,6 +117,8 @@ pub struct DeliveryPlan {
 pub struct DeliveryPermit {
     /// The send; the provider's idempotency key.
     pub send: SendId,
+    /// The enrolment that sends, which keeps its single-use codes.
+    pub enrolment: EnrolmentId,
     /// Which attempt this is.
     pub attempt: AttemptId,
     /// Whether the attempt must wait until this decision is durable, because the channel delivers at most once.

@@ -15,18 +15,24 @@ pub(crate) enum Stimulus {
     /// A timer became due.
     Timer(TimerKey),
     /// The customer entered or left a segment.
-    Segment {
-        /// The segment.
-        segment: SegmentId,
-        /// `true` if the customer entered it, `false` if they left it.
-        entered: bool,
-    },
+    Segment(SegmentChange),
     /// Data that rules read (*facts*, such as traits, consents and segment memberships) may have changed, so the rules
     /// that depend on it are evaluated again.
     FactsChanged,
     /// Events that must not trigger journeys, such as imported ones, have changed facts. Rules are evaluated again, but
     /// branches that wait for a rule to become true (`edge: new`) do not fire.
     Historical,
+}
+
+/// A change of the customer's membership in a segment.
+#[derive(Debug, Clone)]
+pub(crate) struct SegmentChange {
+    /// The segment.
+    pub segment: SegmentId,
+    /// `true` if the customer entered it, `false` if they left it.
+    pub entered: bool,
+    /// The event that changed it, unless time or a step did.
+    pub cause: Option<Arc<StoredEvent>>,
 }
 
 impl Stimulus {

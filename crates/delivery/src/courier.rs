@@ -13,7 +13,7 @@ use baton_model::suppression::{
     CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
-use baton_model::text_id::ChannelId;
+use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::channel::{DeliveryAttempt, ProviderOutcome};
 use baton_ports::courier::{AdmissionBlocker, AttemptReport, Courier, ProviderAdmission, ScreeningInput};
 use baton_providers::ProviderSlot;
@@ -86,6 +86,16 @@ impl Courier for NodeCourier {
         } else {
             AdmissionBlocker { provider: None, reason: list.staleness_reason().to_owned() }
         }
+    }
+
+    fn refusal<'a>(
+        &'a self,
+        customer: &'a CustomerId,
+        channel: &'a ChannelId,
+        screening: &'a ScreeningInput,
+    ) -> BoxFuture<'a, Option<Reason>> {
+        let library = self.0.definitions.newest();
+        async move { self.0.list.refusal(customer, channel, screening, &library.current().taxonomy).await }.boxed()
     }
 
     fn reports_by_id(&self, provider: &str) -> bool {

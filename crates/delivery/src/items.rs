@@ -12,7 +12,9 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
 use baton_journey::catalog::Catalog;
 use baton_journey::definitions::Definitions;
+use baton_journey::recent::RecentItems;
 use baton_journey::template::Template;
+use baton_model::codes::SAMPLE_CODE;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::Category;
 use baton_model::text_id::{CatalogId, ItemId, TemplateId};
@@ -21,7 +23,7 @@ use baton_ports::channel::RenderedMessage;
 use baton_ports::items::{ItemResolver, ItemsError};
 use baton_storage::records::item;
 use futures::FutureExt;
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::{BoxFuture, join_all, try_join_all};
 
 pub use attachments::AttachmentDownloader;
 pub use recommendations::{RecommendationBasis, RecommendedItem};
@@ -70,21 +72,29 @@ impl ItemResolver for CatalogItems {
 }
 
 impl CatalogItems {
-    /// Looks up the items for a template's variables, using the catalogs in `documents`.
+    /// Looks up the items for a template's variables, using the catalogs in `documents`. A single-use code is
+    /// only a sample.
     pub async fn read(
         &self,
         documents: &Definitions,
         template: &TemplateId,
         vars: &Fields,
     ) -> Result<Fields, ItemsError> {
+        let template = documents.templates.get(template);
         let mut variables = Vec::new();
-        for (name, id) in documents.templates.get(template).into_iter().flat_map(Template::lookups) {
+        for (name, id) in template.into_iter().flat_map(Template::lookups) {
             if let Some(catalog) = documents.catalogs.get(id) {
                 variables.push(self.variable(name, vars.get(name).unwrap_or(&Value::Null), id, catalog));
             }
         }
         let mut items: Fields = try_join_all(variables).await?.into_iter().collect();
-        for (name, (id, count)) in documents.templates.get(template).into_iter().flat_map(Template::recommendations) {
+        for (name, _) in template.into_iter().flat_map(Template::codes) {
+            items.insert(name.clone(), SAMPLE_CODE.into());
+        }
+        for (name, recent) in template.into_iter().flat_map(Template::recent_items) {
+            items.insert(name.clone(), Value::List(self.recent(documents, recent, vars.get(name)).await));
+        }
+        for (name, (id, count)) in template.into_iter().flat_map(Template::recommendations) {
             let basis = RecommendationBasis::from_variable(name, vars.get(name).unwrap_or(&Value::Null))?;
             let (fit, picks) = self.recommend(documents, id, &basis, *count).await?;
             let mut picks: Vec<_> = picks.into_iter().map(|pick| pick.into_value(fit)).collect();
@@ -100,6 +110,35 @@ impl CatalogItems {
             )));
         }
         Ok(items)
+    }
+
+    /// Returns the items of the `selected` ids, or else those of the fallback.
+    async fn recent(&self, documents: &Definitions, recent: &RecentItems, selected: Option<&Value>) -> Vec<Value> {
+        let catalog = recent.catalog.as_ref().and_then(|id| documents.catalogs.get_key_value(id));
+        for (reason, ids) in recent.candidates(selected) {
+            let found: Vec<_> = if let Some((name, catalog)) = catalog {
+                let lookups = join_all(ids.iter().map(|id| self.find_item(name, catalog, id)));
+                lookups.await.into_iter().flatten().map(Value::Map).collect()
+            } else {
+                ids.into_iter().map(Value::from).collect()
+            };
+            if !found.is_empty() {
+                return found
+                    .into_iter()
+                    .take(recent.count)
+                    .map(|item| RecentItems::with_reason(item, reason))
+                    .collect();
+            }
+        }
+        Vec::new()
+    }
+
+    /// Returns `None` if the item is unknown or the lookup fails, so that a message never waits for an item that it did
+    /// not request.
+    async fn find_item(&self, name: &CatalogId, catalog: &Catalog, id: &str) -> Option<Fields> {
+        let id = ItemId::new(id).ok()?;
+        let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await.ok()?.remove(&id);
+        self.item(name, &Catalog { fallback: None, ..catalog.clone() }, Some(&id), uploaded).await.ok()?
     }
 
     /// Resolves the item ids in one variable. An unknown item has no value, and is omitted from a list.

@@ -8,6 +8,7 @@
 //! is loaded whole.
 
 mod cell;
+mod codes;
 mod columns;
 pub mod contacts;
 mod csv_records;
@@ -39,6 +40,7 @@ use std::sync::Arc;
 
 use cell::ColumnEvidence;
 pub use cell::DayOrder;
+pub use codes::read_codes;
 use csv_table::CsvTable;
 pub use events::{EventReader, ImportedEvent};
 use file_format::FileFormat;

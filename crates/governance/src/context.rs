@@ -18,6 +18,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::Provenance;
+use crate::intent::UpcomingMessage;
 use crate::ledger::SendLedger;
 use crate::message::{MessageLookup, MessageSpec};
 use crate::policy::Policies;
@@ -37,6 +38,8 @@ pub struct PolicyContext<'a> {
     pub undecided: &'a [SegmentId],
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
+    /// The messages that steps will request soon. Empty unless a `look_ahead` check may need them.
+    pub upcoming: &'a [UpcomingMessage],
     /// The topics, purposes and channels of the latest published documents.
     pub taxonomy: &'a Taxonomy,
     /// The latest published policies. They apply at once, even to sends of older versions of a journey.

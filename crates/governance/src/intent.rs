@@ -3,6 +3,7 @@
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Visit};
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::{JourneyId, StepId};
+use jiff::Timestamp;
 
 /// A request to send a message, made each time that an enrolment reaches a message step.
 /// [`MessageLookup`](crate::MessageLookup) provides the step's settings.
@@ -18,6 +19,15 @@ pub struct SendIntent {
     pub step: StepId,
     /// Which visit to the step this is. A journey with a loop can reach a step several times.
     pub visit: Visit,
+}
+
+/// A message that a step will request when a wait ends or a schedule is due, unless something happens before.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UpcomingMessage {
+    /// The request that the step will make.
+    pub intent: SendIntent,
+    /// When it will make it.
+    pub due: Timestamp,
 }
 
 impl SendIntent {

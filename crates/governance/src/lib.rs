@@ -47,7 +47,7 @@ pub use context::{PolicyContext, SendPauses};
 pub use country::from_profile as country_of;
 pub use devices::target_device;
 pub use enrolment_data::EnrolmentData;
-pub use intent::SendIntent;
+pub use intent::{SendIntent, UpcomingMessage};
 pub use ledger::{Cooldown, DetachedSend, SendContents, SendLedger};
 pub use lifecycle::{
     AttemptId, AttemptOutcome, PermitDecision, PermitVerdict, ProviderReply, ReportEffect, RoundResult, StepValues,

@@ -6,7 +6,7 @@
 //! Only [`decide`] weighs sends against each other. The other functions move one send to its next state. If they defer
 //! it, the next [`decide`] runs the whole pipeline for it again.
 
-mod alternate;
+pub(crate) mod alternate;
 mod attempt;
 pub(crate) mod attempts;
 mod cancel;

@@ -3,12 +3,12 @@
 //!
 //! | Stage | Module | Refuses because of |
 //! |---|---|---|
-//! | 1 | `pauses` | a kill switch, a pause, a merge, a spent budget, a segment that is not computed yet |
+//! | 1 | `pauses` | a kill switch, a pause, a merge, a spent budget, an empty pool of codes, a segment that is not computed yet |
 //! | 2 | `ended` | a send that has already ended |
 //! | 3 | `reachability` | no address, a channel that does not allow the role or topic, `channel_role` |
 //! | 4 | `permission` | erasure, the suppression list, consent, subscription |
 //! | 5 | `suppression` | `suppress_while`, `require_before` |
-//! | 6 | `spacing` | `min_gap`, `spacing` |
+//! | 6 | `look_ahead`, `spacing` | `look_ahead`, `min_gap`, `spacing` |
 //! | 7 | `send_time` | a later hour at which the customer is more likely to interact |
 //! | 8 | `quiet_hours` | `quiet_hours` |
 //! | 9, 10 | `caps`, `arbitration` | `frequency_cap`, `charter`, priorities |
@@ -18,16 +18,17 @@
 
 pub(crate) mod affinity;
 mod arbitration;
-pub(crate) mod budget;
 pub(crate) mod caps;
 pub(crate) mod conflicts;
 mod ended;
+mod look_ahead;
 pub(crate) mod pauses;
 pub(crate) mod permission;
 mod quiet_hours;
 pub(crate) mod reachability;
 mod rebuilding;
 mod send_time;
+pub(crate) mod shortage;
 mod spacing;
 pub(crate) mod suppression;
 pub(crate) mod trials;
@@ -52,6 +53,7 @@ pub(crate) enum PipelineStage {
     Reachability,
     Permission,
     Suppression,
+    LookAhead,
     Spacing,
     SendTime,
     QuietHours,
@@ -64,6 +66,7 @@ impl PipelineStage {
         Self::Reachability,
         Self::Permission,
         Self::Suppression,
+        Self::LookAhead,
         Self::Spacing,
         Self::SendTime,
         Self::QuietHours,
@@ -76,7 +79,7 @@ impl PipelineStage {
 
     /// Returns whether a resend, or a message that has already passed for another device, skips this stage.
     fn is_skipped_if_exempt(self) -> bool {
-        matches!(self, Self::Spacing | Self::SendTime)
+        matches!(self, Self::LookAhead | Self::Spacing | Self::SendTime)
     }
 
     /// Returns whether the stage applies to messages of this category.
@@ -84,7 +87,7 @@ impl PipelineStage {
         match self {
             Self::Pauses | Self::Ended | Self::Reachability | Self::Permission => true,
             Self::QuietHours => category != Category::Transactional,
-            Self::Suppression | Self::Spacing | Self::SendTime => category == Category::Marketing,
+            Self::Suppression | Self::LookAhead | Self::Spacing | Self::SendTime => category == Category::Marketing,
         }
     }
 }
@@ -149,6 +152,7 @@ pub(crate) fn first_refusal(
             PipelineStage::Reachability => reachability::check(candidate, checks),
             PipelineStage::Permission => permission::check(candidate, checks),
             PipelineStage::Suppression => suppression::check(candidate, budget, checks),
+            PipelineStage::LookAhead => look_ahead::check(candidate, checks),
             PipelineStage::Spacing => spacing::check(candidate, checks),
             PipelineStage::SendTime => send_time::check(candidate, checks),
             PipelineStage::QuietHours => quiet_hours::check(candidate, checks),

@@ -19,6 +19,7 @@ mod entry;
 mod exempt;
 mod frequency_cap;
 mod gap;
+mod look_ahead;
 mod min_gap;
 mod quiet_hours;
 mod report;
@@ -42,6 +43,7 @@ pub use document::{AppliesTo, CheckDocument, PolicyDocument};
 pub use entry::entry_refusal;
 pub(crate) use entry::{ExclusiveGroup, JourneyConcurrency};
 pub(crate) use frequency_cap::FrequencyCap;
+pub(crate) use look_ahead::LookAhead;
 pub(crate) use quiet_hours::QuietHours;
 pub(crate) use spacing::Spacing;
 pub(crate) use suppress_while::SuppressWhile;
@@ -98,6 +100,17 @@ impl Policy {
         check_rules.chain(self.trial.iter().flat_map(|trial| &trial.filter))
     }
 
+    /// Returns how far its `look_ahead` checks look from `at`, if it has any.
+    pub fn look_ahead_horizon(&self, at: Timestamp) -> Option<Timestamp> {
+        self.look_aheads().map(|check| check.horizon(at)).max()
+    }
+
+    pub(crate) fn look_aheads(&self) -> impl Iterator<Item = &LookAhead> {
+        self.checks
+            .iter()
+            .filter_map(|check| if let PolicyCheck::LookAhead(check) = check { Some(check) } else { None })
+    }
+
     /// Returns whether the policy applies to a customer who is in `segments`. It also applies if its segment is
     /// `undecided`, which means that the segment's rule could not be evaluated.
     pub(crate) fn applies_to_customer(
@@ -116,6 +129,8 @@ pub(crate) enum PolicyCheck {
     ChannelRole(ChannelRole),
     /// Blocks messages depending on a rule (`suppress_while`, `require_before`).
     SuppressWhile(Box<SuppressWhile>),
+    /// Defers messages for more important ones that are about to go out.
+    LookAhead(LookAhead),
     /// Keeps a minimum time between messages (`min_gap`, `spacing`).
     Spacing(Spacing),
     /// Blocks messages during part of the customer's day.

@@ -24,6 +24,7 @@ pub mod journey;
 pub mod local_date_time;
 pub mod measure;
 pub mod purpose;
+pub mod recent;
 pub mod recommender;
 pub mod revenue;
 pub mod score;

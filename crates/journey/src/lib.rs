@@ -42,6 +42,7 @@ pub mod parse;
 pub mod property_path;
 pub mod publish;
 pub mod rebuild;
+pub mod recent;
 pub mod recommender;
 pub mod references;
 pub mod revenue;

@@ -17,6 +17,11 @@ impl PropertyPath {
         Ok(Self(names))
     }
 
+    /// Returns the name of the top-level property.
+    pub(crate) fn property(&self) -> &str {
+        &self.0[0]
+    }
+
     /// Returns the strings and integers at this path, all as strings.
     pub fn strings(&self, properties: &EncodedFields) -> Vec<String> {
         let mut strings = Vec::new();

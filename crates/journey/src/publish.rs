@@ -57,6 +57,7 @@ mod topic_texts;
 pub(crate) mod unknown_ids;
 mod unknown_names;
 mod unmeasurable;
+mod variables;
 mod warnings;
 
 use compile_context::CompileContext;

@@ -11,9 +11,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::language::Language;
-use baton_model::text_id::{CatalogId, RecommenderId, TemplateId};
+use baton_model::text_id::{CatalogId, PoolId, RecommenderId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
+
+use crate::recent::RecentItems;
 
 /// The most parameters of a provider template, each of which is rendered separately. Providers approve far fewer.
 pub(crate) const PARAMETERS_MAX: usize = 100;
@@ -39,9 +41,21 @@ pub struct Template {
 }
 
 impl Template {
-    /// Whether any variable resolves to catalog items.
+    /// Whether any variable is resolved before the first attempt, and then stored with the message.
     pub fn has_items(&self) -> bool {
-        self.lookups().next().is_some() || self.recommendations().next().is_some()
+        self.variables.values().any(|variable| {
+            variable.catalog.is_some() || variable.recommender.is_some() || variable.is_filled_by_baton()
+        })
+    }
+
+    /// Returns the variables that are filled from the customer's latest events.
+    pub fn recent_items(&self) -> impl Iterator<Item = (&String, &RecentItems)> {
+        self.variables.iter().filter_map(|(name, variable)| Some((name, variable.recent.as_deref()?)))
+    }
+
+    /// Returns the variables that have a single-use code, with their pools.
+    pub fn codes(&self) -> impl Iterator<Item = (&String, &PoolId)> {
+        self.variables.iter().filter_map(|(name, variable)| Some((name, variable.pool.as_ref()?)))
     }
 
     /// Returns the variables that are looked up in a catalog, with their catalogs.
@@ -152,4 +166,15 @@ pub struct TemplateVariable {
     pub catalog: Option<CatalogId>,
     /// The recommender that fills the variable, and the number of items. A step need not supply a value.
     pub recommender: Option<(RecommenderId, usize)>,
+    /// The selection of the customer's events that fills the variable.
+    pub recent: Option<Box<RecentItems>>,
+    /// The pool whose code fills the variable.
+    pub pool: Option<PoolId>,
+}
+
+impl TemplateVariable {
+    /// Whether a step cannot supply its value.
+    pub fn is_filled_by_baton(&self) -> bool {
+        self.recent.is_some() || self.pool.is_some()
+    }
 }

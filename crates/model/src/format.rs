@@ -186,6 +186,12 @@ impl DataFormat {
     /// Messages remember that only machines have opened them. Statistics count who opened, mailbox providers, retries
     /// and the causes of suppressions.
     pub const BROADCAST_REPORTS: Self = Self(10);
+    /// Template variables select recent events, or take a single-use code from a pool.
+    pub const RECENT_ITEMS_AND_CODES: Self = Self(10);
+    /// The entry event of a segment change has its cause, and the numbers that the segment's rule names.
+    pub const SEGMENT_REASONS: Self = Self(10);
+    /// A policy can defer a message for a more important one that is about to go out.
+    pub const LOOK_AHEAD: Self = Self(10);
     /// An entry can name several events.
     pub const ENTRY_EVENTS: Self = Self(10);
     /// Transactional journeys have a reserve above a customer's limits, and without waits they run once for each event.

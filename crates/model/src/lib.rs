@@ -18,6 +18,7 @@ pub mod cap_usage;
 pub mod capabilities;
 pub mod catch_up;
 pub mod clock_time;
+pub mod codes;
 pub mod confirmation;
 pub mod conversation;
 pub mod customer_set;

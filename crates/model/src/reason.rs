@@ -85,6 +85,13 @@ macro_rules! reason_codes {
     };
 }
 
+impl ReasonCode {
+    /// Whether something that the whole cluster shares has run out, which only a delivery attempt discovers.
+    pub fn is_shortage(self) -> bool {
+        matches!(self, Self::Budget | Self::NoCode)
+    }
+}
+
 /// A string is not a known reason code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("reason `{text}` is unknown to this release")]
@@ -113,6 +120,8 @@ reason_codes! {
     Unsubscribed = "unsubscribed",
     /// A `suppress_while` condition, such as an open ticket, is true, or a `require_before` condition is not met yet.
     SuppressWhile = "suppress_while",
+    /// A message of higher priority is about to go out.
+    LookAhead = "look_ahead",
     /// Too close to another message: `min_gap` or `spacing`.
     MinGap = "min_gap",
     /// The customer reacts more often at another hour.
@@ -125,6 +134,8 @@ reason_codes! {
     Outranked = "outranked",
     /// The journey's budget does not cover the message.
     Budget = "budget",
+    /// The message needs a single-use code, and its pool has none left.
+    NoCode = "no_code",
     /// The customer is being merged with another, whose consent and earlier messages count too.
     Merging = "merging",
     /// A policy depends on a segment that has no membership until the model of its score is trained.

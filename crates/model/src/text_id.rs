@@ -221,6 +221,10 @@ text_id!(
     CatalogId, "catalog id", 64
 );
 text_id!(
+    /// A pool of single-use codes.
+    PoolId, "pool id", 64
+);
+text_id!(
     /// An item of a catalog, such as a product.
     ItemId, "item id", 256, Masked
 );

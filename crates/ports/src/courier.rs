@@ -18,7 +18,7 @@ use baton_model::profile::Profile;
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
 use baton_model::suppression::DestinationAddress;
-use baton_model::text_id::JourneyId;
+use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use futures::future::BoxFuture;
 
 use crate::channel::{DeliveryAttempt, ProviderOutcome};
@@ -43,6 +43,16 @@ pub trait Courier: Send + Sync {
 
     /// Returns why the sends on a route are waiting.
     fn blocker(&self, route: &DeliveryRoute) -> AdmissionBlocker;
+
+    /// Returns why the suppression list would refuse an attempt now, if that is certain.
+    fn refusal<'a>(
+        &'a self,
+        _customer: &'a CustomerId,
+        _channel: &'a ChannelId,
+        _screening: &'a ScreeningInput,
+    ) -> BoxFuture<'a, Option<Reason>> {
+        Box::pin(std::future::ready(None))
+    }
 
     /// Returns whether a provider's delivery reports may identify messages by the provider's own ids.
     fn reports_by_id(&self, _provider: &str) -> bool {

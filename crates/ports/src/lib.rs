@@ -12,6 +12,7 @@ pub mod budgets;
 pub mod callbacks;
 pub mod channel;
 pub mod clock;
+pub mod codes;
 pub mod courier;
 pub mod erasure;
 pub mod errors;

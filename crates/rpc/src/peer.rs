@@ -15,6 +15,7 @@ pub mod budgets;
 pub mod channels;
 pub mod checksum;
 pub mod clock;
+pub mod codes;
 pub mod join;
 pub mod membership_step;
 pub(crate) mod offload;

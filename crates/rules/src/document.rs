@@ -112,6 +112,9 @@ pub struct DidDocument {
     /// Only counts events from the first time on and before the second.
     #[serde(default)]
     pub between: Option<[DateOrInstant; 2]>,
+    /// In a segment's rule, a name for the number of events. A journey that the segment starts reads it as `context.NAME`.
+    #[serde(rename = "as", default)]
+    pub name: Option<String>,
 }
 
 /// Requires events to have occurred in a certain order.
@@ -191,6 +194,9 @@ pub struct AggregateDocument {
     pub within: Option<CalendarSpan>,
     /// The bounds that the result must satisfy.
     pub is: AggregateBounds,
+    /// In a segment's rule, a name for the result. A journey that the segment starts reads it as `context.NAME`.
+    #[serde(rename = "as", default)]
+    pub name: Option<String>,
 }
 
 /// An aggregate function. Events without the property are skipped.

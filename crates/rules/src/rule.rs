@@ -7,6 +7,7 @@ mod did;
 mod event_part;
 mod membership;
 mod message;
+pub(crate) mod named_number;
 mod occurrences;
 mod permission;
 mod reachable;
@@ -52,7 +53,11 @@ impl Rule {
         let mut reads = RuleReads::default();
         let condition = RuleCompiler::new(site, names, &mut errors, &mut reads).condition(document);
         let references = std::mem::take(&mut errors.references).into();
-        errors.finish(condition.map(|condition| Self { condition, reads, references, awaited: site.is_awaited() }))
+        let rule = condition.map(|condition| Self { condition, reads, references, awaited: site.is_awaited() });
+        if let Some(name) = rule.as_ref().and_then(Self::repeated_name) {
+            errors.add(format!("two numbers have `as: {name}`: rename one of them"));
+        }
+        errors.finish(rule)
     }
 
     /// Returns the value at `scope.at`, and when it can next change. The value is false if the budget is exhausted.

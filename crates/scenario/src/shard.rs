@@ -185,6 +185,7 @@ impl ScenarioShard {
     }
 
     /// Applies a command to the customer, and stores and checks the decision.
+    #[expect(clippy::needless_pass_by_value, reason = "like `Customer::apply`, which it may have to repeat")]
     pub fn decide(&mut self, command: CustomerCommand) -> Result<CommandResponse, String> {
         let before = self.stored().sections;
         let counted_from = self.customer.stats_baseline();
@@ -196,11 +197,11 @@ impl ScenarioShard {
             at: self.now,
         };
         let mut decision = self.customer.apply(command.clone(), &environment);
-        if decision.response == CommandResponse::EventsNeeded {
+        while decision.response == CommandResponse::EventsNeeded {
             let on_disk = self.customer.events_on_disk();
             let events = self.events().filter(|event| on_disk.contains(&event.number.0)).collect();
             self.customer.load_events(events).map_err(|error| error.to_string())?;
-            decision = self.customer.apply(command, &environment);
+            decision = self.customer.apply(command.clone(), &environment);
         }
         self.stats_checker.record(&counted_from, &self.customer, &decision, &self.library);
         // Scenarios also expect the refusals that are not stored, as `explain` shows them.

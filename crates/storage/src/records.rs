@@ -34,6 +34,7 @@ mod backups;
 pub mod budgets;
 mod catch_up;
 mod cluster;
+pub mod codes;
 pub mod conversations;
 mod customer;
 mod customer_rows;

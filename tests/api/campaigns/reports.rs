@@ -4,10 +4,8 @@ use serde_json::{Value, json};
 use tests::curl::curl;
 use tests::events::{identify, track};
 
-use super::{CampaignFixture, consent, journey, note};
+use super::{CampaignFixture, NOW, consent, journey, note};
 use crate::harness::accepted;
-
-const NOW: &str = "entry: {schedule: {at: now}}";
 
 impl CampaignFixture {
     async fn add(&self, addresses: &[&str]) {
@@ -25,11 +23,11 @@ impl CampaignFixture {
         self.caller.run(&format!("message report {customer} {id} {outcome}")).await;
     }
 
-    async fn json(&self, command: &str) -> Value {
+    pub(super) async fn json(&self, command: &str) -> Value {
         self.caller.run(&format!("{command} -o json")).await.parse().unwrap()
     }
 
-    async fn words(&self, command: &str) -> String {
+    pub(super) async fn words(&self, command: &str) -> String {
         self.caller.run(command).await.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
@@ -40,7 +38,7 @@ impl CampaignFixture {
     }
 
     /// The text of a console page, with single spaces.
-    async fn page(&self, page: &str) -> String {
+    pub(super) async fn page(&self, page: &str) -> String {
         let html = self.html(page).await;
         let texts = html.split('<').filter_map(|element| Some(element.split_once('>')?.1));
         texts.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
@@ -65,7 +63,7 @@ impl CampaignFixture {
 }
 
 #[track_caller]
-fn assert_shows(text: &str, expected: &[&str]) {
+pub(super) fn assert_shows(text: &str, expected: &[&str]) {
     for part in expected {
         assert!(text.contains(part), "`{part}` is not in: {text}");
     }

@@ -125,3 +125,27 @@ async fn browser_key_is_limited_to_its_origins() {
         json!([site.key, "https", "news.shop.example/baton/v1"])
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unsigned_event_selects_recent_items_and_is_never_printed() {
+    let shop = IngressFixture::start(1, "").await;
+    let documents = "
+{kind: Catalog, id: teas, items: {a: {name: Assam}, b: {name: Bancha}}, fallback: {name: Unknown}}
+---
+kind: Template
+id: news
+text: 'Items: {{ vars.items | map: \"name\" | join: \" \" }}. Values: {{ vars.values | join: \" \" }}.'
+vars:
+  items: {catalog: teas, recent: {event: Viewed, items: event.properties.tea}}
+  values: {recent: {event: Viewed, items: event.properties.tea}}
+";
+    shop.operator.apply(documents).await;
+    let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    for (tea, signature) in [("a", site.sign("ada")), ("b", String::new()), ("visit evil.example", String::new())] {
+        let call = json!({"writeKey": site.key, "userId": "ada", "event": "Viewed", "properties": {"tea": tea},
+            "context": {"userHash": signature}});
+        assert_eq!(shop.request("/v1/t", &["-H", PAGE], call.to_string().as_bytes()).await.status, 200);
+    }
+    let preview = shop.operator.run("template preview news --customer ada").await;
+    assert!(preview.contains("Items: Bancha Assam. Values: a."), "{preview}");
+}

@@ -74,6 +74,20 @@ entry: {event: Sale}
 budget: {amount: 125}
 max_defer: 10s
 steps: [{id: spread, delay: {random: {min: 1s, max: 45s}}}, {id: send, message: {channel: paid, template: sale}}]
+---
+{kind: Channel, id: coupon, type: webhook}
+---
+{kind: Template, id: coupon, text: '{{ vars.code }}', vars: {code: {pool: sale}}}
+---
+kind: Journey
+id: coupon
+category: service
+entry: {event: Sale}
+steps:
+  - {id: spread, delay: {random: {min: 1s, max: 40s}}}
+  - {id: send, message: {channel: coupon, template: coupon}}
+  - {id: wait, delay: {for: 5s}}
+  - {id: remind, message: {channel: coupon, template: coupon}}
 ";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

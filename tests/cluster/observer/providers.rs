@@ -1,6 +1,6 @@
 //! A slow, rate-limited SMS provider without idempotency keys, and a mail server. Both note when each message arrives.
-//! A webhook receiver takes the offers that are subject to a frequency cap, and another those that are subject to a
-//! budget.
+//! A webhook receiver takes the offers that are subject to a frequency cap, another those that are subject to a
+//! budget, and a third the single-use codes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -52,6 +52,7 @@ pub(super) struct CampaignProviders {
     email: SmtpSink,
     app: HttpSink,
     paid: HttpSink,
+    coupons: HttpSink,
     log: Arc<Mutex<ArrivalLog>>,
     /// No later recipient counts as reached.
     reached_max: AtomicUsize,
@@ -79,6 +80,7 @@ impl CampaignProviders {
             email: mail,
             app: sink().await,
             paid: sink().await,
+            coupons: sink().await,
             log,
             reached_max: AtomicUsize::new(RECIPIENTS),
             _watcher: watcher,
@@ -106,11 +108,24 @@ impl CampaignProviders {
         settings["delivery"]["providers"].as_table_mut().unwrap().extend(more);
         add_channel(config, "app", &self.app);
         add_channel(config, "paid", &self.paid);
+        add_channel(config, "coupon", &self.coupons);
     }
 
     /// The requests that were charged to a budget, including repeated ones.
     pub(super) fn paid_requests(&self) -> u64 {
         self.paid.receipts().attempts()
+    }
+
+    /// The recipient and the code of each message with a single-use code.
+    pub(super) fn codes(&self) -> Vec<(usize, String)> {
+        let receipts = self.coupons.receipts();
+        let read = |send| {
+            let body: Value = serde_json::from_slice(&receipts.get(send).unwrap().body.unwrap()).unwrap();
+            let [customer, code] =
+                ["customer_id", "body"].map(|field| body["data"][field].as_str().unwrap().to_owned());
+            (campaign::recipient(&customer), code)
+        };
+        receipts.send_ids().into_iter().map(read).collect()
     }
 
     pub(super) fn arrivals(&self, medium: CampaignChannel) -> Vec<ProviderArrival> {

@@ -16,6 +16,7 @@ pub(crate) async fn balance(company: &Company) {
     let insights = company.call("InsightService/GetInsights", json!({"days": 100})).await;
     check_counts(company, &statistics, &insights).await;
     check_newsletter_reports(company).await;
+    check_welcome_codes(company).await;
     check_message_ids(company);
     check_revenue(company, &statistics, &insights);
 }
@@ -58,6 +59,18 @@ async fn check_newsletter_reports(company: &Company) {
             "{id}: {report}"
         );
     }
+}
+
+/// Each welcome names the customer's own first order, and has a code that nobody else got.
+async fn check_welcome_codes(company: &Company) {
+    let welcomes = company.providers.deliveries_of("welcome");
+    let mut codes = BTreeSet::new();
+    for Delivery { customer, text, .. } in &welcomes {
+        assert!(text.contains(&format!("order 1 was {customer}-")), "{text}");
+        assert!(codes.insert(text.split(' ').find(|word| word.starts_with("TEA-")).unwrap()), "{text}");
+    }
+    let pools = company.call("CodeService/List", json!({})).await;
+    assert!(!codes.is_empty() && pools["pools"][0]["given"] == codes.len(), "{pools}");
 }
 
 /// The feed and the export name the very messages that the providers have accepted, each with its journey.

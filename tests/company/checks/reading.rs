@@ -31,6 +31,7 @@ const LISTINGS: &[&str] = &[
     "cluster settings",
     "cluster status",
     "cluster token",
+    "code list",
     "context list",
     "conversation list --state closed",
     "conversation show angry",

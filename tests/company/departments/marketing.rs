@@ -16,6 +16,11 @@ const LOGO: &str = "R0lGODlhAQABAIAAAAAAAAAAACH5BAEAAAAALAAAAAABAAEAAAICRAEAOw==
 /// Imports the contacts of the previous product, and gains a subscriber through the sign-up form.
 pub(crate) async fn build_the_list(company: &mut Company) {
     company.publish(DOCUMENTS).await;
+    // The first upload goes to the wrong pool.
+    let codes: Vec<_> = (0..20).map(|number| format!("TEA-{number}")).collect();
+    company.call("CodeService/Upload", json!({"pool": "welcom", "codes": codes})).await;
+    company.act("CodeService/Delete", json!({"pool": "welcom"})).await;
+    company.call("CodeService/Upload", json!({"pool": "welcome", "codes": codes})).await;
     let contacts: Vec<_> = shop::customers().chain(["reader"]).map(|name| format!("{name}@example.com")).collect();
     let file = company.file("contacts.csv");
     std::fs::write(&file, format!("Email\n{}", contacts.join("\n"))).unwrap();
@@ -38,6 +43,12 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
     let proof = json!({"customer_id": "ada", "template": "news", "channel": "email"});
     company.act("DefinitionService/SendTest", json!({"template": proof, "to": PROOFREADER, "with_holes": true})).await;
     company.publish(&newsletter(company, id)).await;
+    if id == "january" {
+        company.advance_hours(1).await;
+        company.track("finn", "Timer Used", json!({})).await;
+        let tip = company.call("MessageService/List", json!({"customer_id": "finn", "journey": "brewing-tip"})).await;
+        assert!(tip.to_string().contains("waits for january/send"), "{tip}");
+    }
     company.act("BroadcastService/Pause", json!({"id": id, "reason": "checking the prices"})).await;
     // A pause reaches every node within a second.
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
@@ -55,6 +66,7 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
         {
             assert!(email.html.as_ref().unwrap().contains(own), "{own} is not in {email:?}");
         }
+        assert!(shop::TEAS.iter().any(|tea| email.text.contains(&format!("\n{tea}\n"))), "{email:?}");
         let view = email.text.split_once("/view/").unwrap().1.split_whitespace().next().unwrap();
         assert!(company.visit(&format!("/view/{view}"), &[]).await.contains(email.link()));
         let outcome = match email.customer.as_str() {

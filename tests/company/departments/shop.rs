@@ -14,7 +14,7 @@ const SHOPPERS: [&str; 6] = ["ada", "ben", "cleo", "dev", "eva", "finn"];
 /// The other customers, each of whom has a part in the story.
 const OTHERS: [&str; 5] = ["angry", "bouncing", "erased", "leaving", "unlucky"];
 
-const TEAS: [&str; 3] = ["sencha", "assam", "rooibos"];
+pub(crate) const TEAS: [&str; 3] = ["sencha", "assam", "rooibos"];
 
 pub(crate) fn customers() -> impl Iterator<Item = &'static str> {
     SHOPPERS.into_iter().chain(OTHERS)

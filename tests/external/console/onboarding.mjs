@@ -210,6 +210,51 @@ async function aVisitorSignsUpAndIsWelcomed() {
   assert.match((await emailOf("eve", "Welcome")).html, /Teehof 4/);
 }
 
+async function anOfferHasACodeAndWhatWasViewed() {
+  const call = (method, request) => fetch(`http://${grpc}/baton.v1.${method}`, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(request) });
+  await call("DefinitionService/Apply", { files: [{ name: "teas.yaml", text: "{kind: Catalog, id: teas, items: {sencha: {name: Sencha}, taster: {name: Taster box}}}" }] });
+  const view = { customer_id: "ada@example.org", message_id: "view", type: "EVENT_TYPE_TRACK", name: "Product Viewed", properties: { product: { id: "sencha" } } };
+  await eventually(async () => /accepted|duplicate/.test(await (await call("EventService/Ingest", { events: [view] })).text()));
+
+  const page = await open();
+  const upload = async (codes) => {
+    await page.goto(`${root}/codes`);
+    await fill(page, { "Pool, new or existing": "spring" });
+    await page.getByLabel("A list, or a CSV").setInputFiles({ name: "codes.csv", mimeType: "text/csv", buffer: Buffer.from(`Discount code;Value\r\n${codes}`) });
+    await submit(page, "Upload");
+  };
+  await upload("TEA-1;10\r\n");
+  await sees(page, "Added 1 code.");
+  await look(page);
+  await page.goto(`${root}/new?kind=Broadcast`);
+  await page.getByLabel(/^Letter/).check();
+  await create(page, "Offer");
+  await page.getByLabel("As soon as it is published").check();
+  await visit(page, "Edit content");
+  await fill(page, { Subject: "An offer", Text: "For you" });
+  await command(page, "Single-use code", "Add a block");
+  await fill(page, { Pool: "spring" });
+  await sees(previewOf(page), "SAMPLE-CODE");
+  await command(page, "Products", "Add a block");
+  await command(page, "Recently viewed");
+  await field(page, "Catalog").selectOption("teas");
+  await fill(page, { "Property with the product’s id": "product.id", "If there are none, these ids": "taster" });
+  await saved(page);
+  await look(page);
+  await visit(page, "Back to the broadcast Offer");
+  await visit(page, "Review and send");
+  await sees(page, "The pool spring has 1 code left");
+  const review = page.url();
+  await upload("TEA-1;10\r\nTEA-2;10\r\nTEA-3;10\r\n");
+  await sees(page, "Skipped 1 that a pool already has");
+  await page.goto(review);
+  await press(page, "Send to 3 people");
+  const [ada, ben] = [await emailOf("ada", "An offer"), await emailOf("ben", "An offer")];
+  assert.match(ada.text, /TEA-\d\s+Sencha/);
+  assert.match(ben.text, /TEA-\d\s+Taster box/);
+  assert.notEqual(ada.text.match(/TEA-\d/)[0], ben.text.match(/TEA-\d/)[0]);
+}
+
 async function settingsAndTranslationsHaveForms() {
   const page = await open();
   await page.goto(`${root}/policies`);
@@ -217,9 +262,12 @@ async function settingsAndTranslationsHaveForms() {
   await create(page, "Limits");
   await field(page, "Most marketing messages").fill("2");
   await command(page, "Quiet hours", "+ Limit");
+  await command(page, "Wait for important messages", "+ Limit");
+  await field(page, "Only for these channels").fill("email");
   await look(page);
   await publish(page);
   assert.equal(await field(page, "Most marketing messages").inputValue(), "2");
+  assert.equal(await field(page, "Only for these channels").inputValue(), "email");
   for (const [name, label] of [["Brand/default", "Company name"], ["Topic/newsletter", "Who gets it"], ["Purpose/marketing", "Legal basis"], ["Channel/email", "Cost"]]) {
     await page.goto(`${root}/edit?draft=${name}`);
     await field(page, label).waitFor();
@@ -241,5 +289,5 @@ async function settingsAndTranslationsHaveForms() {
 
 await run([
   theListAndTheBrandAreSetUp, aSpreadsheetIsImported, aNewsletterIsDesignedAndSent, aReaderOrdersAndTheRevenueIsReported,
-  aVisitorSignsUpAndIsWelcomed, settingsAndTranslationsHaveForms,
+  aVisitorSignsUpAndIsWelcomed, anOfferHasACodeAndWhatWasViewed, settingsAndTranslationsHaveForms,
 ]);

@@ -144,6 +144,7 @@ impl Fixture {
             erasure_ids: services.clone(),
             merges: tokio::sync::mpsc::channel(1).0,
             budgets: services.clone(),
+            codes: services.clone(),
             courier: Arc::new(CourierAdapter(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
@@ -452,7 +453,7 @@ impl OtherReplicas for FakeOtherReplicas {
     }
 }
 
-/// Minimal implementations of rendering, catalog items, links, budgets and erasure ids.
+/// Minimal implementations of rendering, catalog items, links, budgets, codes and erasure ids.
 #[derive(Default)]
 pub(super) struct FakeServices {
     /// Errors that the next renderings return, last first.
@@ -502,6 +503,16 @@ impl UnsubscribeLinks for FakeServices {
 
     fn form_link(&self, _: &CustomerId, _: SendId, _: FormLink, _: Option<&CanonicalAddress>) -> Option<String> {
         None
+    }
+}
+
+impl baton_ports::codes::Codes for FakeServices {
+    fn take(
+        &self,
+        _: baton_model::text_id::PoolId,
+        _: baton_model::ids::EnrolmentId,
+    ) -> BoxFuture<'_, Result<Option<String>, String>> {
+        unreachable!("no template of these tests has a code")
     }
 }
 

@@ -2,6 +2,7 @@
 //! the counts so far and the last customer.
 
 mod budget;
+mod codes;
 mod delivery;
 mod duplicates;
 mod parallel;
@@ -118,6 +119,7 @@ impl JourneyService {
         let customers = [sent, held, not_sent, kept_out].into_iter().flatten().map(|count| count.count).sum();
         audience.sample = Some(pb::CustomerSample { customers, is_partial: !next_page_token.is_empty() });
         self.apply_budget(&query, &mut audience).await?;
+        audience.short_pools = self.short_pools(&query, &audience).await?;
         if query.include_warnings {
             let request =
                 ApplyRequest { sources: query.files, examined: query.journey.parse().ok(), ..ApplyRequest::default() };

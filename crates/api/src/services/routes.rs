@@ -11,6 +11,7 @@ use baton_wire::pb::peer::v1::peer_service_server::PeerServiceServer;
 use baton_wire::pb::v1::approval_service_server::{self, ApprovalServiceServer};
 use baton_wire::pb::v1::broadcast_service_server::{self, BroadcastServiceServer};
 use baton_wire::pb::v1::catalog_service_server::{self, CatalogServiceServer};
+use baton_wire::pb::v1::code_service_server::{self, CodeServiceServer};
 use baton_wire::pb::v1::contact_service_server::{self, ContactServiceServer};
 use baton_wire::pb::v1::conversation_service_server::{self, ConversationServiceServer};
 use baton_wire::pb::v1::customer_service_server::{self, CustomerServiceServer};
@@ -32,6 +33,7 @@ use baton_wire::pb::v1::sync_service_server::{self, SyncServiceServer};
 
 use super::NodeApi;
 use crate::broadcasts::BroadcastService;
+use crate::codes::CodeService;
 use crate::contacts::ContactService;
 use crate::conversations::ConversationService;
 use crate::drafts::DraftService;
@@ -74,6 +76,7 @@ impl NodeApi {
                 contact_service_server::SERVICE_NAME => {
                     add!(ContactServiceServer, ContactService(self.customers(port)));
                 }
+                code_service_server::SERVICE_NAME => add!(CodeServiceServer, CodeService(self.definitions(port))),
                 image_service_server::SERVICE_NAME => add!(ImageServiceServer, ImageService(self.definitions(port))),
                 conversation_service_server::SERVICE_NAME => {
                     add!(ConversationServiceServer, ConversationService { messages: self.messages(port) });

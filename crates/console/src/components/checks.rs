@@ -9,7 +9,8 @@ use super::text::{branch_label, prose, spaced};
 
 /// Labels for checks whose names would mislead beside a tick: `(name, if passed, if refused)`. An empty label hides the
 /// check.
-const LABELS: [(&str, &str, &str); 10] = [
+const LABELS: [(&str, &str, &str); 11] = [
+    ("look_ahead", "nothing more important is coming", "a more important message is coming"),
     ("holds", "not paused", "paused"),
     ("ended", "", "already finished"),
     ("erased", "", "erased"),

@@ -8,7 +8,9 @@ use super::text::{number, prose, spaced};
 use crate::page_url::PageUrl;
 
 /// Labels for the reason codes that are not self-explanatory.
-const REASONS: [(&str, &str); 19] = [
+const REASONS: [(&str, &str); 21] = [
+    ("look_ahead", "a more important message is coming"),
+    ("no_code", "no single-use code left"),
     ("budget", "over the budget"),
     ("rebuilding", "a policy waits for a score"),
     ("step_not_reached", "they do not reach this step"),

@@ -129,7 +129,7 @@ pub(super) fn missing_products(template: &Value, preview: &pb::TemplatePreview) 
 }
 
 /// The label and the empty form of each kind of block.
-fn kinds() -> [(&'static str, Value); 9] {
+fn kinds() -> [(&'static str, Value); 10] {
     [
         ("Heading", json!({"heading": ""})),
         ("Text", json!({"text": ""})),
@@ -138,6 +138,7 @@ fn kinds() -> [(&'static str, Value); 9] {
         ("Image beside text", json!({"image": "", "text": ""})),
         ("Products", json!({"products": {"catalog": ""}})),
         ("Cart", json!({"cart": {}})),
+        ("Single-use code", json!({"code": ""})),
         ("Divider", json!({"divider": true})),
         ("Custom MJML", json!({"mjml": ""})),
     ]
@@ -154,6 +155,7 @@ fn excerpt(block: &Value) -> Option<&str> {
         .find_map(|field| block[field].as_str())
         .or(block["products"]["recommender"].as_str())
         .or(block["products"]["catalog"].as_str())
+        .or(block["code"].as_str())
 }
 
 fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Markup {
@@ -170,6 +172,13 @@ fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Markup {
             div.row {
                 (form.name(FieldCodec::Optional, &at("cart.items"), "Property with the items, if not “products”", "properties"))
                 (form.text(FieldCodec::Optional, &at("cart.currency"), "Currency"))
+            }
+        }
+        @if has("code") {
+            (form.name(FieldCodec::Required, &at("code"), "Pool", "pools"))
+            p.hint {
+                "Each recipient gets one of your " a href=(PageUrl::new("codes")) target="_blank" { "uploaded codes" }
+                ", and a reminder repeats it. Previews and tests show a sample."
             }
         }
         @if has("mjml") { (form.text_area(FieldCodec::Required, &at("mjml"), "MJML")) }
@@ -220,13 +229,25 @@ fn translation(form: &DocumentForm<'_>, block_path: &str, block: &Value, languag
 fn products(form: &DocumentForm<'_>, block_path: &str) -> Markup {
     let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| form.get(&at(field)).is_some();
-    let sources = [("Products that I choose", "catalog"), ("Recommended", "recommender")];
-    let source = |field: &str| form.editor.draft.defaults.block(json!({"products": {field: ""}}))["products"].take();
+    let chosen = ["recommender", "recent"].into_iter().find(|field| has(field)).unwrap_or("catalog");
+    let catalog = form.get(&at("catalog")).cloned().unwrap_or_else(|| "".into());
+    let sources = [
+        ("Products that I choose", "catalog", json!({"catalog": catalog})),
+        ("Recently viewed", "recent", json!({"catalog": catalog, "recent": recently_viewed(form)})),
+        ("Recommended", "recommender", json!({"recommender": ""})),
+    ];
+    let choose = |source: Value| {
+        let source = form.editor.draft.defaults.block(json!({"products": source}))["products"].take();
+        EditorCommand::Set(block_path.to_owned(), source)
+    };
     html! {
-        p { (form.switch(sources.map(|(label, field)| (label, has(field), EditorCommand::Set(block_path.to_owned(), source(field)))))) }
+        p { (form.switch(sources.map(|(label, field, source)| (label, field == chosen, choose(source))))) }
         div.row {
             @if has("recommender") {
                 (form.reference(FieldCodec::Required, &at("recommender"), "Recommender", "Recommender"))
+                (form.text(FieldCodec::Number, &at("count"), "How many"))
+            } @else if has("recent") {
+                (form.reference(FieldCodec::Required, &at("catalog"), "Catalog", "Catalog"))
                 (form.text(FieldCodec::Number, &at("count"), "How many"))
             } @else {
                 (form.reference(FieldCodec::Required, &at("catalog"), "Catalog", "Catalog"))
@@ -234,12 +255,46 @@ fn products(form: &DocumentForm<'_>, block_path: &str) -> Markup {
             }
             (form.text(FieldCodec::Optional, &at("currency"), "Currency"))
         }
+        @if has("recent") { (recent(form, &at("recent"))) }
         @if form.editor.draft.ids("Catalog").is_empty() {
             p.hint {
                 "There is no catalog yet, which your developers upload with " code { "baton catalog upload" }
                 ". Until then, show a product with an “Image beside text” block."
             }
         }
+    }
+}
+
+/// The usual names of shops' events, with the company's own order event.
+fn recently_viewed(form: &DocumentForm<'_>) -> Value {
+    let order = form.editor.draft.defaults.revenue["event"].as_str().unwrap_or("Order Completed");
+    json!({
+        "event": "Product Viewed",
+        "items": "event.properties.product_id",
+        "within": "30d",
+        "except": {"event": order, "items": "event.properties.products.product_id"},
+    })
+}
+
+fn recent(form: &DocumentForm<'_>, recent_path: &str) -> Markup {
+    let at = |field: &str| format!("{recent_path}.{field}");
+    html! {
+        div.row {
+            (form.name(FieldCodec::Required, &at("event"), "Event of a view", "events"))
+            (form.name(FieldCodec::PropertyPath, &at("items"), "Property with the product’s id", "properties"))
+            (form.duration(&at("within"), "In the last"))
+        }
+        @if form.get(&at("except")).is_some() {
+            div.row {
+                (form.name(FieldCodec::Required, &at("except.event"), "Without products of a later", "events"))
+                (form.name(FieldCodec::PropertyPath, &at("except.items"), "Property with their ids", "properties"))
+            }
+            p { (form.button(&EditorCommand::Remove(at("except")), "Also show bought products")) }
+        } @else {
+            p { (form.button(&EditorCommand::Set(at("except"), recently_viewed(form)["except"].take()), "Leave out bought products")) }
+        }
+        (form.text(FieldCodec::List, &at("fallback"), "If there are none, these ids"))
+        (form.unshown_fields(recent_path, "event items within except fallback"))
     }
 }
 

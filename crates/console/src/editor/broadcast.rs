@@ -61,7 +61,7 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
                 }
             } @else { (rules::builder(form, AUDIENCE_PATH, RuleSubject::Customer)) }
             (journey::permission(form))
-            (form.unshown_fields("", "kind id name category topic purpose goal holdout entry steps"))
+            (form.unshown_fields("", "kind id name category topic purpose priority goal holdout entry steps"))
         }
         section #message.sheet {
             div.apart {
@@ -76,6 +76,10 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
             h2 { "Schedule" }
             (form.field(FieldCodec::Schedule, SCHEDULE_PATH, "Send", |inputs| schedule(inputs, &form.editor.draft.defaults.zone)))
             div.row { (form.select(FieldCodec::Optional, "entry.schedule.spread", "Spread over", &SPREADS)) p.hint { (schedule_sentence(form)) } }
+            div.row {
+                (form.text(FieldCodec::Number, "priority", "Priority, from 0 to 100"))
+                p.hint { "Above the usual 50, it goes before other campaigns wherever a policy lets only one through." }
+            }
             (form.unshown_fields("entry.schedule", "at audience spread"))
         }
         section #goal.sheet.fields { h2 { "Goal" } (journey::goal(form)) }

@@ -14,6 +14,8 @@ pub(super) const UNITS: [(&str, &str); 6] =
 /// The audience option that means all customers.
 pub(super) const EVERYONE: &str = "*";
 
+const PROPERTY_PATH_START: &str = "event.properties.";
+
 /// How a document value maps to form inputs. Invalid input is kept as a string, so that it is saved and validation
 /// reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +31,8 @@ pub(super) enum FieldCodec {
     Flag,
     /// The name of the property that an expression reads.
     PropertyName,
+    /// The names below `event.properties`, joined by dots.
+    PropertyPath,
     /// The name of the trait that an expression reads.
     TraitName,
     /// The subjects of variants A and B.
@@ -96,6 +100,7 @@ impl FieldCodec {
             }
             Self::Flag => parts(&[if value.as_bool()? { "true" } else { "" }]),
             Self::PropertyName => parts(&[&PROPERTIES.name_in(value.as_str()?)?]),
+            Self::PropertyPath => parts(&[value.as_str()?.strip_prefix(PROPERTY_PATH_START)?]),
             Self::TraitName => parts(&[&TRAITS.name_in(value.as_str()?)?]),
             Self::Subjects => parts(&subjects::split(value.as_str()?)?),
             Self::Condition => {
@@ -139,6 +144,7 @@ impl FieldCodec {
             Self::Number => number(first),
             Self::Flag => true.into(),
             Self::PropertyName => PROPERTIES.field(first.trim()).into(),
+            Self::PropertyPath => format!("{PROPERTY_PATH_START}{}", first.trim()).into(),
             Self::Condition
                 if is_literal(third) && (matches!(second, "<" | ">") || !names.is_string("traits", first)) =>
             {

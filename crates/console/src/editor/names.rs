@@ -16,6 +16,13 @@ const WAIT_MAX: Duration = Duration::from_secs(3);
 /// Each list suggests only this many names.
 const SUGGESTIONS_MAX: usize = 300;
 
+/// Suggests the pools of single-use codes.
+pub(super) async fn pools(api: &ConsoleApi) -> Markup {
+    let listed = api.codes().list(with_timeout(WAIT_MAX, pb::ListPoolsRequest::default())).await;
+    let pools = listed.map(|listed| listed.into_inner().pools).unwrap_or_default();
+    html! { datalist #pools { @for pool in pools { option value=(pool.id) { (count_with_noun(pool.available, "code")) } } } }
+}
+
 /// The received names, most frequent first.
 #[derive(Default)]
 pub(super) struct NameSuggestions(pub(super) Vec<pb::CountedName>);

@@ -113,6 +113,7 @@ fn policy(form: &DocumentForm<'_>) -> Markup {
     let checks = [
         ("Frequency cap", json!({"frequency_cap": {"scope": "global", "limit": 3, "window": "rolling 7d"}})),
         ("Quiet hours", json!({"quiet_hours": {"from": "21:00", "to": "08:00"}})),
+        ("Wait for important messages", json!({"look_ahead": {"within": "3h"}})),
     ];
     html! {
         div.row {
@@ -130,6 +131,7 @@ fn policy(form: &DocumentForm<'_>) -> Markup {
 fn check(form: &DocumentForm<'_>, at: &str) -> Markup {
     let cap = format!("{at}.frequency_cap");
     let hours = format!("{at}.quiet_hours");
+    let ahead = format!("{at}.look_ahead");
     let windows = [
         ("calendar day", "A calendar day"),
         ("calendar week", "A calendar week"),
@@ -160,6 +162,18 @@ fn check(form: &DocumentForm<'_>, at: &str) -> Markup {
                 (form.text(FieldCodec::List, &format!("{hours}.channels"), "Only on these channels"))
             }
             (form.unshown_fields(&hours, "from to channels"))
+        } @else if form.get(&ahead).is_some() {
+            h2 { "Wait for important messages" }
+            div.row {
+                (form.duration(&format!("{ahead}.within"), "If one is due within"))
+                (form.text(FieldCodec::List, &format!("{ahead}.channels"), "Only these channels wait"))
+                (form.text(FieldCodec::List, &format!("{ahead}.before"), "Only for these channels"))
+            }
+            p.hint {
+                "A message waits only for a campaign with a higher priority. All campaigns begin with 50, so raise it \
+                 in the settings of the important ones."
+            }
+            (form.unshown_fields(&ahead, "within channels before"))
         } @else {
             (form.only_yaml(at))
         }

@@ -83,7 +83,7 @@ fn render_counts(page: &PageUrl, audience: &pb::Audience) -> Markup {
     }
 }
 
-/// A warning for each value that customers lack, and about shared addresses. `number` formats a count.
+/// Warns about values that customers lack, shared addresses and too few codes. `number` formats a count.
 pub(crate) fn warnings(audience: &pb::Audience, number: impl Fn(u64) -> String) -> Markup {
     let examples =
         |count: &pb::Count| html! { ul.some { @for id in &count.customer_ids { li { (customer_link(id, "")) } } } };
@@ -101,6 +101,10 @@ pub(crate) fn warnings(audience: &pb::Audience, number: impl Fn(u64) -> String) 
                 (shared.name) ". Merge those who are one person."
             }
             (examples(shared))
+        } }
+        @for pool in &audience.short_pools { p.note.wait {
+            "The pool " bdi { (pool.name) } " has " (count_with_noun(pool.count, "code")) " left. Further messages wait until you "
+            a href=(PageUrl::new("codes")) { "upload more" } "."
         } }
     }
 }

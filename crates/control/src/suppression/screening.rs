@@ -1,6 +1,8 @@
 //! The last checks before a message goes to a provider: kill switches, the suppression list, and the ownership of a
 //! push token.
 
+use std::borrow::Cow;
+
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::permission::CustomerRecipient;
 use baton_model::permission::RecipientSuppressions;
@@ -8,6 +10,7 @@ use baton_model::permission::{ContactIntent, ContactTarget, may_contact};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::suppression::SuppressionRecord;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
+use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::Fields;
 use baton_ports::channel::{DeliveryAttempt, RenderedMessage};
 use baton_ports::courier::ScreeningInput;
@@ -32,6 +35,12 @@ impl From<SuppressionError> for ScreeningRefusal {
     }
 }
 
+/// Returns the published channel, or else a placeholder of the type of the address.
+fn screened_channel<'t>(id: &ChannelId, screening: &ScreeningInput, taxonomy: &'t Taxonomy) -> Cow<'t, Channel> {
+    let kind = screening.destination.as_ref().map_or(ChannelKind::Email, |it| it.address.kind);
+    taxonomy.channels.get(id).map_or_else(|| Cow::Owned(Channel::placeholder(kind)), Cow::Borrowed)
+}
+
 impl SuppressionList {
     /// Checks that a message may be sent now. Removes suppressed addresses from an email's CC and BCC.
     pub async fn screen(
@@ -40,7 +49,7 @@ impl SuppressionList {
         screening: ScreeningInput,
         taxonomy: &Taxonomy,
     ) -> Result<(), ScreeningRefusal> {
-        let ScreeningInput { journey, destination, contact, profile } = screening;
+        let ScreeningInput { journey, contact, .. } = &screening;
         // Capture how current the local data is first, and check it last. Everything read in between is at least as
         // new.
         let freshness = *self.freshness.borrow();
@@ -60,27 +69,14 @@ impl SuppressionList {
         if let Some(switch) = topology.kill_switches.on.iter().find(blocks) {
             return Err(ScreeningRefusal::Later(format!("the kill switch for {} is on", switch.scope)));
         }
-        // If the channel is not among the published ones, check the address against a placeholder of the same type.
-        let unpublished = Channel::placeholder(destination.as_ref().map_or(ChannelKind::Email, |it| it.address.kind));
-        let channel = taxonomy.channels.get(&delivery.channel).unwrap_or(&unpublished);
-        let mut permission = Ok(());
-        if destination.is_some() {
-            let listed =
-                self.look_up_listed(self.addresses(channel.kind, destination, profile.as_deref()), freshness).await?;
-            let person = profile.as_deref().map(|profile| CustomerRecipient { id: &delivery.customer_id, profile });
-            permission = may_contact(
-                &contact,
-                ContactTarget { channel, person, suppressions: &listed },
-                taxonomy,
-                &mut Vec::new(),
-            );
-        }
+        let channel = &*screened_channel(&delivery.channel, &screening, taxonomy);
+        let permission = self.permission(&delivery.customer_id, channel, &screening, taxonomy, freshness).await?;
         if let RenderedMessage::Email(email) = &mut delivery.message {
             for copies in [&mut email.extras.cc, &mut email.extras.bcc] {
                 for copy in std::mem::take(copies) {
                     let listed = self.look_up_listed(self.cc_addresses(&copy), freshness).await?;
                     if may_contact(
-                        &contact,
+                        contact,
                         ContactTarget { channel, person: None, suppressions: &listed },
                         taxonomy,
                         &mut Vec::new(),
@@ -108,6 +104,36 @@ impl SuppressionList {
             )));
         }
         permission.map_err(ScreeningRefusal::Never)
+    }
+
+    /// Returns why this node's copy of the list refuses a message, if it does.
+    pub async fn refusal(
+        &self,
+        customer: &CustomerId,
+        channel: &ChannelId,
+        screening: &ScreeningInput,
+        taxonomy: &Taxonomy,
+    ) -> Option<Reason> {
+        let freshness = *self.freshness.borrow();
+        let channel = screened_channel(channel, screening, taxonomy);
+        self.permission(customer, &channel, screening, taxonomy, freshness).await.ok()?.err()
+    }
+
+    async fn permission(
+        &self,
+        customer: &CustomerId,
+        channel: &Channel,
+        ScreeningInput { destination, contact, profile, .. }: &ScreeningInput,
+        taxonomy: &Taxonomy,
+        freshness: ListFreshness,
+    ) -> Result<Result<(), Reason>, SuppressionError> {
+        if destination.is_none() {
+            return Ok(Ok(()));
+        }
+        let addresses = self.addresses(channel.kind, destination.clone(), profile.as_deref());
+        let listed = self.look_up_listed(addresses, freshness).await?;
+        let person = profile.as_deref().map(|profile| CustomerRecipient { id: customer, profile });
+        Ok(may_contact(contact, ContactTarget { channel, person, suppressions: &listed }, taxonomy, &mut Vec::new()))
     }
 
     /// Returns those CC or BCC addresses in `copies` that the list permitted at time `at`.

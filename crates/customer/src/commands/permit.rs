@@ -4,19 +4,18 @@
 
 pub(crate) mod addresses;
 pub(crate) mod correction;
+pub(crate) mod own_items;
 
 use std::sync::Arc;
 
 use baton_governance::{AttemptId, EnrolmentData, PermitVerdict, Provenance, StepValues};
-use baton_journey::definitions::Definitions;
-use baton_journey::recommender::RecommenderDefinition;
 use baton_journey::step::StepKind;
 use baton_journey::step::message::MessageStep;
 use baton_journey::template::Template;
 use baton_model::budget::BudgetCharge;
 use baton_model::decision::DecisionCause;
 use baton_model::format::DataFormat;
-use baton_model::history::{HistorySource as _, StoredEvent};
+use baton_model::history::StoredEvent;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
 use baton_model::money::Money;
@@ -29,6 +28,7 @@ use baton_model::tracking::Tracking;
 use baton_model::value::{Fields, Value};
 
 use self::addresses::{other_recipient, with_trusted_addresses};
+use self::own_items::add_own_items;
 use super::resend::deleted_document;
 use crate::response::RevealedFields;
 
@@ -368,6 +368,7 @@ fn build_permit(
     let recipient = addresses::recipient(&turn.state.profile, provenance);
     DeliveryPermit {
         send: send.id,
+        enrolment: send.enrolment,
         attempt: contents.attempt,
         is_at_most_once: contents.is_at_most_once,
         journey: kind.journey.clone(),
@@ -418,22 +419,6 @@ fn charge(turn: &Turn<'_>, send: &OutboundMessage) -> Option<BudgetCharge> {
 pub(crate) fn defaults(template: &Template) -> Fields {
     let variables = template.variables.iter();
     variables.filter_map(|(name, variable)| Some((name.clone(), variable.default.clone()?))).collect()
-}
-
-/// Fills each recommendation variable that the step has left empty with the items in the customer's events, on which
-/// the recommender bases its picks.
-pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template: &Template, vars: &mut Fields) {
-    for (name, (id, _)) in template.recommendations() {
-        let is_given =
-            vars.get(name.as_str()).is_some_and(|given| *given != Value::Null && *given != Value::List(Vec::new()));
-        if let Some(recommender) = definitions.recommenders.get(id).filter(|_| !is_given) {
-            let own = recommender.basket(turn.log.events(), turn.at).items.into_iter().map(Value::String).collect();
-            vars.insert(
-                name.clone(),
-                Value::Map(Fields::from_iter([(RecommenderDefinition::OWN_ITEMS_FIELD.to_owned(), Value::List(own))])),
-            );
-        }
-    }
 }
 
 /// Evaluates the `vars` of a message step, omitting those without a value.

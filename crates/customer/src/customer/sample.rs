@@ -12,7 +12,8 @@ use jiff::Timestamp;
 
 use super::Customer;
 use crate::commands::permit::addresses::other_recipient;
-use crate::commands::permit::{add_own_items, defaults, event_fields, variables};
+use crate::commands::permit::own_items::add_own_items;
+use crate::commands::permit::{defaults, event_fields, variables};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::{DecisionEnvironment, Enrolment};

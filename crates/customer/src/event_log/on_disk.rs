@@ -155,9 +155,41 @@ impl EventsOnDisk {
 
     /// Iterates from the start of the chunk that contains input `number`.
     pub(super) fn iter_from(&self, number: u64) -> impl Iterator<Item = EventEntry> {
-        let begins_earlier = |chunk: &Chunk| chunk.iter().next().is_some_and(|first| first.number.0 <= number);
-        let first = self.chunks.partition_point(|chunk| begins_earlier(chunk)).saturating_sub(1);
+        let first = self.chunk_index(number);
         self.chunks.range(first..).flat_map(|chunk| chunk.iter()).skip(if first == 0 { self.removed } else { 0 })
+    }
+
+    /// Removes the events that [`Self::iter_from`] returns for `number`.
+    pub(super) fn remove_from(&mut self, number: u64) {
+        let first = self.chunk_index(number);
+        if first == 0 {
+            *self = Self::default();
+            return;
+        }
+        let (count, weight) = self
+            .iter_from(number)
+            .fold((0, 0), |(count, weight), event| (count + 1, weight + EventSummary::from(&event).weight()));
+        self.len -= count;
+        self.weight -= weight;
+        self.chunks.truncate(first);
+        self.newest = self.iter_from(u64::MAX).last().map(|last| EventPosition::from_entry(&last)).unwrap_or_default();
+    }
+
+    /// Returns the first input number of the fewest last chunks that have `count` events, or of all chunks.
+    pub(super) fn start_of_newest(&self, count: usize) -> Option<InputNumber> {
+        let mut found = 0;
+        let has_enough = |chunk: &&Chunk| {
+            found += chunk.hashes().len();
+            found >= count
+        };
+        let chunks = || self.chunks.iter().map(|chunk| &**chunk);
+        Some(chunks().rev().find(has_enough).or_else(|| chunks().next())?.iter().next()?.number)
+    }
+
+    /// Returns the index of the chunk that contains input `number`, or else of the nearest one before it.
+    fn chunk_index(&self, number: u64) -> usize {
+        let begins_earlier = |chunk: &Chunk| chunk.iter().next().is_some_and(|first| first.number.0 <= number);
+        self.chunks.partition_point(|chunk| begins_earlier(chunk)).saturating_sub(1)
     }
 
     /// Returns the input number of the newest event.
@@ -324,6 +356,16 @@ mod tests {
                 expected.iter().all(|event| on_disk.contains_hash(event.message_id_hash)) && !on_disk.contains_hash(0)
             );
             assert_eq!(on_disk.chunks.is_empty(), expected.is_empty());
+
+            let Some(first) = on_disk.start_of_newest(shift as usize * 3) else { return Ok(()) };
+            let loaded = expected.split_off(expected.partition_point(|event| event.number < first));
+            assert!(loaded.len() >= shift as usize * 3 || expected.is_empty());
+            assert_eq!(summaries(&on_disk.iter_from(first.0).collect::<Vec<_>>()), summaries(&loaded));
+            on_disk.remove_from(first.0);
+            assert_eq!(on_disk.len(), expected.len());
+            on_disk.extend(loaded.iter().cloned());
+            assert_eq!(summaries(&on_disk.iter().collect::<Vec<_>>()), summaries(expected.iter().chain(&loaded)));
+            assert_eq!(on_disk.weight(), weight);
         }
     }
 }

@@ -7,6 +7,7 @@
 mod explain;
 pub(crate) mod ignored;
 mod refusal;
+pub(crate) mod segment_event;
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use baton_model::ids::{EnrolmentId, Run};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
 use baton_model::small_map::{SmallMap, insert_exact};
-use baton_model::text_id::{CorrelationKey, SegmentId};
+use baton_model::text_id::CorrelationKey;
 
 use super::exits::{EnrolmentExit, exit};
 use super::participants::{self, ExperimentEntry};
@@ -29,6 +30,7 @@ use super::{digest_items, experiments, patterns};
 use crate::catch_up;
 use crate::commands::ingest;
 use crate::steps::emit;
+use crate::stimulus::SegmentChange;
 use crate::turn::Turn;
 use crate::{Enrolment, Enrolments, LastRun, StepPosition, WaitState, provenance};
 pub(crate) use explain::{event_independent_refusal, explain_entry};
@@ -62,12 +64,14 @@ pub(crate) fn refuse_late(turn: &mut Turn<'_>, event: &StoredEvent) {
 }
 
 /// Tries to enter the journeys that a segment change triggers. The change becomes their entry event.
-pub(crate) fn react_to_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) {
+pub(crate) fn react_to_segment(turn: &mut Turn<'_>, change: &SegmentChange) {
     let current = Arc::clone(&turn.current);
-    let journeys = current.entered_by(&EntryTrigger::Segment { segment: segment.clone(), entered });
+    let trigger = EntryTrigger::Segment { segment: change.segment.clone(), entered: change.entered };
+    let journeys = current.entered_by(&trigger);
     if !journeys.is_empty() {
         turn.note_provenance(provenance::for_segment_change(turn));
-        let event = ingest::ingest_emitted(turn, emit::segment_changed(segment, entered, turn.state.head.next_input));
+        let event = segment_event::for_change(turn, change);
+        let event = ingest::ingest_emitted(turn, event);
         try_enter(turn, journeys, &event);
     }
 }

@@ -10,12 +10,11 @@ use baton_governance::Provenance;
 use baton_model::event::Event;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::text_id::SegmentId;
 
 use super::{enrolments, entries, exits, measures, rounds, scheduled_entries, segments};
 use crate::TimerKey;
 use crate::commands::ingest;
-use crate::stimulus::Stimulus;
+use crate::stimulus::{SegmentChange, Stimulus};
 use crate::turn::Turn;
 use changed_facts::ChangedFacts;
 
@@ -28,19 +27,14 @@ pub(crate) const INTERNAL_INPUTS_MAX: usize = 64;
 #[derive(Debug, Clone)]
 pub(crate) enum InternalInput {
     /// The customer entered or left a segment.
-    Segment {
-        /// The segment.
-        segment: SegmentId,
-        /// `true` if the customer entered it, `false` if they left it.
-        entered: bool,
-    },
+    Segment(SegmentChange),
     /// A step emitted an event.
     Emitted(Box<Event>, Provenance),
 }
 
 /// Runs the passes for an input and its consequences.
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: Stimulus) {
-    segments::update(turn);
+    update_segments(turn, &stimulus);
     pass(turn, stimulus);
     drain_internal_inputs(turn);
 }
@@ -86,15 +80,26 @@ fn drain_internal_inputs(turn: &mut Turn<'_>) {
 fn next_internal_input(turn: &mut Turn<'_>) -> Option<Stimulus> {
     segments::update(turn);
     match turn.internal_inputs.pop_front() {
-        Some(InternalInput::Segment { segment, entered }) => Some(Stimulus::Segment { segment, entered }),
+        Some(InternalInput::Segment(change)) => Some(Stimulus::Segment(change)),
         Some(InternalInput::Emitted(mut event, mut provenance)) => {
             provenance.sensitive.0.extend(turn.current.index.extract_sensitive(&mut event).0);
             turn.note_provenance(provenance);
-            let event = ingest::ingest_emitted(turn, *event);
-            segments::update(turn);
-            Some(Stimulus::Event(event))
+            let stimulus = Stimulus::Event(ingest::ingest_emitted(turn, *event));
+            update_segments(turn, &stimulus);
+            Some(stimulus)
         }
         None => (!turn.changed_facts.is_empty()).then_some(Stimulus::FactsChanged),
+    }
+}
+
+/// Updates the segments after an input. If that is an event, it is the cause of their changes.
+fn update_segments(turn: &mut Turn<'_>, stimulus: &Stimulus) {
+    let queued = turn.internal_inputs.len();
+    segments::update(turn);
+    for input in turn.internal_inputs.range_mut(queued..) {
+        if let InternalInput::Segment(change) = input {
+            change.cause = stimulus.event().cloned();
+        }
     }
 }
 
@@ -112,7 +117,7 @@ fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
     enrolments::react(turn, &stimulus, &changed_facts);
     match &stimulus {
         Stimulus::Event(event) => entries::react(turn, event),
-        Stimulus::Segment { segment, entered } => entries::react_to_segment(turn, segment, *entered),
+        Stimulus::Segment(change) => entries::react_to_segment(turn, change),
         Stimulus::Timer(TimerKey::Invitations) => scheduled_entries::enter_due(turn),
         Stimulus::Timer(_) | Stimulus::FactsChanged | Stimulus::Historical => {}
     }

@@ -1,11 +1,12 @@
 //! Runs *rounds*. In each, the runnable enrolments execute steps up to their next wait, and governance (consent and
 //! policy checks) then decides all their messages together. That may make enrolments runnable again.
 
-use baton_governance::RoundResult;
+use baton_governance::{PolicyContext, RoundResult};
 use baton_model::ids::EnrolmentId;
+use baton_model::send::{OutboundMessage, SendState};
 
 use super::enrolments::in_priority_order;
-use super::{experiments, transitions};
+use super::{experiments, transitions, upcoming};
 use crate::WaitState;
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::steps;
@@ -49,8 +50,12 @@ fn is_runnable(turn: &Turn<'_>, id: EnrolmentId) -> bool {
 /// without sends, because governance tracks when suppression rules start and stop applying.
 fn govern(turn: &mut Turn<'_>) -> bool {
     let intents = std::mem::take(&mut turn.intents);
-    let RoundResult { decisions, triggered_trials } = turn
-        .govern(|ledger, policy_context, budget| baton_governance::decide(&intents, ledger, policy_context, budget));
+    let is_deferred = |send: &OutboundMessage| matches!(send.state, SendState::Deferred { .. });
+    let may_wait = !intents.is_empty() || turn.state.ledger.pending().any(is_deferred);
+    let upcoming = if may_wait { upcoming::messages(turn) } else { Vec::new() };
+    let RoundResult { decisions, triggered_trials } = turn.govern(|ledger, policy_context, budget| {
+        baton_governance::decide(&intents, ledger, &PolicyContext { upcoming: &upcoming, ..*policy_context }, budget)
+    });
     turn.record_send_decisions(decisions);
     for policy in &triggered_trials {
         experiments::join_trial(turn, policy);

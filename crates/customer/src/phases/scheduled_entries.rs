@@ -27,7 +27,7 @@ use super::pass::changed_facts::ChangedFacts;
 use crate::TimerKey;
 use crate::calendar::random;
 use crate::steps::emit;
-use crate::stimulus::Stimulus;
+use crate::stimulus::{SegmentChange, Stimulus};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
@@ -309,16 +309,16 @@ pub(crate) fn take_due(turn: &mut Turn<'_>) -> Vec<Arc<Journey>> {
 
 /// Enters the journey if the customer is in its segment or audience. Otherwise no refusal is recorded.
 fn enter_if_eligible(turn: &mut Turn<'_>, journey: &Arc<Journey>) {
-    let number = turn.state.head.next_input;
     let event = if let EntryTrigger::Segment { segment, .. } = &journey.entry.on {
         let has_entered = turn.state.enrolments.runs.contains_journey(&journey.id);
         let is_eligible = !has_entered && turn.state.segments.members.contains_key(segment);
-        is_eligible.then(|| emit::segment_changed(segment, true, number))
+        let change = SegmentChange { segment: segment.clone(), entered: true, cause: None };
+        is_eligible.then(|| entries::segment_event::for_change(turn, &change))
     } else {
         let audience = journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref());
         let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
         let is_eligible = audience.is_none_or(|audience| turn.evaluate(audience, view).value);
-        is_eligible.then(|| emit::scheduled(&journey.id, number))
+        is_eligible.then(|| emit::scheduled(&journey.id, turn.state.head.next_input))
     };
     if let Some(event) = event {
         entries::enter_with_generated_event(turn, journey, event);

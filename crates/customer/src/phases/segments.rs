@@ -16,6 +16,7 @@ use baton_rules::Rule;
 
 use crate::SegmentMemberChange;
 use crate::phases::pass::InternalInput;
+use crate::stimulus::SegmentChange;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
@@ -140,6 +141,7 @@ fn record_change(turn: &mut Turn<'_>, segment: &Segment, entered: bool, triggers
     let check = turn.check_rule("segment", &segment.rule, EvaluationView::for_segment(&segment.id));
     turn.record(DecisionOutcome::Segment { segment: segment.id.clone(), entered }, vec![check], None);
     if triggers_journeys {
-        turn.internal_inputs.push_back(InternalInput::Segment { segment: segment.id.clone(), entered });
+        let change = SegmentChange { segment: segment.id.clone(), entered, cause: None };
+        turn.internal_inputs.push_back(InternalInput::Segment(change));
     }
 }

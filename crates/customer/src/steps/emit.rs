@@ -7,7 +7,7 @@ use baton_journey::step::emit::EmitStep;
 use baton_model::event::{Event, EventKind};
 use baton_model::history::InputNumber;
 use baton_model::profile::StatedFact;
-use baton_model::text_id::{EventName, JourneyId, MessageId, SegmentId};
+use baton_model::text_id::{EventName, JourneyId, MessageId};
 use baton_model::value::{EncodedFields, Fields, Value};
 
 use super::{StepOutcome, StepVisit};
@@ -81,13 +81,12 @@ fn event(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> Res
     Ok(event)
 }
 
-/// Creates the entry event for a segment trigger: `Segment Entered` or `Segment Left`, with the property `segment`.
-pub(crate) fn segment_changed(segment: &SegmentId, entered: bool, number: InputNumber) -> Event {
+/// Creates the entry event for a segment trigger: `Segment Entered` or `Segment Left`.
+pub(crate) fn segment_changed(entered: bool, properties: Fields, number: InputNumber) -> Event {
     let name = if entered { SEGMENT_ENTERED } else { SEGMENT_LEFT };
     let id = format!("segment/{}", number.0);
-    let properties = EncodedFields::from_iter([("segment".to_owned(), Value::from(segment.as_str()))]);
     let message_id = MessageId::new(&id).expect("generated names and ids are valid");
-    track(message_id, EventName::new(name).expect("generated names and ids are valid"), properties)
+    track(message_id, EventName::new(name).expect("generated names and ids are valid"), properties.into())
 }
 
 /// Creates the entry event for a schedule: `Journey Scheduled`, with the property `journey`.

@@ -15,7 +15,7 @@ use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
 use baton_model::text_id::{CustomerId, JourneyId, MeasureId, PolicyId, SegmentId};
 use baton_model::value::{EncodedFields, Value};
-use baton_rules::{CustomerFacts, Expression, Rule, RuleOutcome, RuleOwner, RuleScope, ScoreModel};
+use baton_rules::{CustomerFacts, EvaluationBudget, Expression, Rule, RuleOutcome, RuleOwner, RuleScope, ScoreModel};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -124,6 +124,13 @@ impl Turn<'_> {
         );
         self.budget = budget;
         value
+    }
+
+    /// Whether a condition is true for an event of the history. It is false once `budget` is exhausted.
+    pub fn matches(&self, condition: &Expression, event: &StoredEvent, budget: &mut EvaluationBudget) -> bool {
+        let facts = self.facts(zone(&self.state, None, &self.environment.settings.fallback_zone));
+        let scope = self.scope(EvaluationView::default().with_event(event), self.at);
+        condition.evaluate(&facts, &scope, budget) == Some(Value::Bool(true))
     }
 
     /// Evaluates a literal or an expression. A result that is nested too deeply gives `None`, because repeated nesting

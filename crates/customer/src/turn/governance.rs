@@ -39,6 +39,7 @@ impl Turn<'_> {
             segments: &segments.members,
             undecided: &segments.undecided,
             live_journeys,
+            upcoming: &[],
             taxonomy: &self.current.taxonomy,
             policies: &self.current.policies,
             engagement: self.current.engagement(),

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use baton_journey::catalog::Catalog;
 use baton_journey::definitions::Definitions;
 use baton_journey::recommender::RecommenderDefinition;
 use baton_learning::FitTable;
-use baton_model::text_id::{CatalogId, ItemId, RecommenderId};
+use baton_model::text_id::{ItemId, RecommenderId};
 use baton_model::value::{Fields, Value};
 use baton_ports::items::ItemsError;
 use baton_rules::EvaluationBudget;
@@ -132,14 +131,6 @@ impl CatalogItems {
             }
         }
         Ok((fit, chosen))
-    }
-
-    /// Returns `None` if the item is unknown or the lookup fails, so that a message never waits for an item that it did
-    /// not request.
-    async fn find_item(&self, name: &CatalogId, catalog: &Catalog, id: &str) -> Option<Fields> {
-        let id = ItemId::new(id).ok()?;
-        let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await.ok()?.remove(&id);
-        self.item(name, &Catalog { fallback: None, ..catalog.clone() }, Some(&id), uploaded).await.ok()?
     }
 }
 

@@ -16,7 +16,7 @@ use crate::pipeline::permission::permits;
 use crate::pipeline::reachability::ranked_channels;
 
 /// Creates the send for `intent` on `channel`. It is deferred and due at once, so that the policy checks run next.
-pub(super) fn new_send(
+pub(crate) fn new_send(
     intent: &SendIntent,
     channel: &ChannelId,
     message: &MessageSpec<'_>,

@@ -88,10 +88,10 @@ impl AttemptOutcome {
         matches!(self, Self::Accepted | Self::Responded(_) | Self::StoredInInbox(_))
     }
 
-    /// Returns whether no attempt was made because the journey's spending budget is used up. The send then leaves the
-    /// outbox for a while.
-    pub fn is_over_budget(&self) -> bool {
-        matches!(self, Self::NotAttempted(reason) if reason.code == baton_model::reason::ReasonCode::Budget)
+    /// Returns whether no attempt was made because the journey's spending budget or a pool of codes is used up. The
+    /// send then leaves the outbox for a while.
+    pub fn is_shortage(&self) -> bool {
+        matches!(self, Self::NotAttempted(reason) if reason.code.is_shortage())
     }
 
     /// Returns whether the permit was not used for an attempt.

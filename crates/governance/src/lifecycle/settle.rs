@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use baton_model::decision::SendStatusChange;
 use baton_model::ids::SendId;
-use baton_model::reason::ReasonCode;
 use baton_model::send::{MessageEngagement, OutboundMessage, SendState};
 
 use super::attempts::{self, AttemptState, RepeatPolicy};
@@ -12,7 +11,7 @@ use super::transition::{outcome_for_state, transition_as};
 use super::{AttemptOutcome, alternate};
 use crate::context::PolicyContext;
 use crate::ledger::SendLedger;
-use crate::pipeline::budget;
+use crate::pipeline::shortage;
 use crate::send_decision::SendDecision;
 
 /// Applies an attempt's outcome, and returns the decision to record. Returns `None` if the send does not exist, has
@@ -29,7 +28,7 @@ pub fn settle(
         AttemptOutcome::Exhausted { reason, .. } => Some(SendStatusChange::Dead(reason.clone())),
         _ => None,
     };
-    let is_over_budget = outcome.is_over_budget();
+    let is_shortage = outcome.is_shortage();
     let next = if outcome.is_accepted() {
         accepted_state(&send.state, context)
     } else {
@@ -47,7 +46,7 @@ pub fn settle(
     if send.state == before {
         return None;
     }
-    if matches!(send.state, SendState::Attempting { .. }) && !is_over_budget {
+    if matches!(send.state, SendState::Attempting { .. }) && !is_shortage {
         Arc::make_mut(ledger).put(send);
         return None;
     }
@@ -103,9 +102,9 @@ fn state_after_attempt(
         AttemptOutcome::RenderError(reason) => {
             final_or_unknown(&attempts.with_failure(), SendState::RenderError { at, reason })
         }
-        AttemptOutcome::NotAttempted(reason) if reason.code == ReasonCode::Budget => {
+        AttemptOutcome::NotAttempted(reason) if reason.code.is_shortage() => {
             let attempts = attempts.with_permit_returned();
-            let hold = budget::backoff(send, reason, context);
+            let hold = shortage::backoff(send, reason, context);
             // A send that was never attempted frees its reservation under the frequency caps while it waits.
             if attempts.permitted == 0 {
                 SendState::Deferred { wake: hold.wake, reason: hold.reason }

@@ -1,5 +1,5 @@
 //! Pipeline stage 1: defers a message during a kill switch or a pause of its customer, journey or channel. It also
-//! waits for a used-up spending budget, a segment that is not computed yet, or a merge of two customers.
+//! waits after a [`shortage`], for a segment that is not computed yet, and for a merge of two customers.
 
 use baton_model::decision::CheckRecord;
 use baton_model::profile::SendingPause;
@@ -7,7 +7,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, OutboundMessage};
 use jiff::Timestamp;
 
-use super::{SendCandidate, StageRefusal, budget, passed, rebuilding, refused};
+use super::{SendCandidate, StageRefusal, passed, rebuilding, refused, shortage};
 use crate::context::PolicyContext;
 use crate::message::RefusalAction;
 
@@ -44,7 +44,7 @@ pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>
         );
     }
     if refusal.is_none() {
-        refusal = budget::refusal(send, context)
+        refusal = shortage::refusal(send, context)
             .or_else(|| rebuilding::refusal(candidate))
             .or_else(|| merge_refusal(send, context).filter(|_| !send.state.may_be_in_flight()));
         checks.push(

@@ -43,7 +43,9 @@ fn can_affect(
     // `Spacing` applies to marketing only, and `QuietHours` to all but transactional messages.
     let could_refuse = |check: &PolicyCheck| match check {
         PolicyCheck::SuppressWhile(rule) => applies(PipelineStage::Suppression) && !rule.exempt.covers(send),
-        PolicyCheck::Spacing(_) | PolicyCheck::FrequencyCap(_) => awaits_audience && applies(PipelineStage::Spacing),
+        PolicyCheck::LookAhead(_) | PolicyCheck::Spacing(_) | PolicyCheck::FrequencyCap(_) => {
+            awaits_audience && applies(PipelineStage::Spacing)
+        }
         PolicyCheck::QuietHours(_) | PolicyCheck::ChannelRole(_) => {
             awaits_audience && applies(PipelineStage::QuietHours)
         }

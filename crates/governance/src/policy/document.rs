@@ -13,6 +13,7 @@ use super::charter::Charter;
 use super::entry::{ExclusiveGroup, JourneyConcurrency};
 use super::exempt::Exempt;
 use super::frequency_cap::FrequencyCap;
+use super::look_ahead::LookAhead;
 use super::min_gap::MinGapDocument;
 use super::quiet_hours::QuietHours;
 use super::report::PolicyDiagnostics;
@@ -75,6 +76,8 @@ pub enum CheckDocument {
     MinGap(MinGapDocument),
     /// Keeps a minimum time between messages on certain channels.
     Spacing(SpacingDocument),
+    /// Defers a marketing message while a more important one is about to go out.
+    LookAhead(LookAhead),
     /// Blocks marketing and service messages during part of the customer's day.
     QuietHours(QuietHours),
     /// Limits the number of messages in a period.
@@ -158,6 +161,15 @@ impl CheckDocument {
                     report.add_reference("spacing.together", ReferenceTarget::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
+            }
+            Self::LookAhead(check) => {
+                report.add_reference("look_ahead", ReferenceTarget::Format(DataFormat::LOOK_AHEAD));
+                check_channels("look_ahead.channels", &check.channels, names.taxonomy, report);
+                check_channels("look_ahead.before", &check.before, names.taxonomy, report);
+                if !check.within.is_positive() {
+                    report.error("look_ahead.within", "must be a positive duration, such as `3h`");
+                }
+                Some(PolicyCheck::LookAhead(check.clone()))
             }
             Self::QuietHours(document) => {
                 check_quiet_hours(document, names, report);

@@ -207,6 +207,7 @@ impl Fixture {
             profile: &self.profile,
             history: &self.history,
             undecided: &[],
+            upcoming: &[],
             segments: &self.segments,
             live_journeys: &self.live_journeys,
             taxonomy: &self.taxonomy,

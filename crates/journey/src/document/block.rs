@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::text_id::{CatalogId, RecommenderId};
+use baton_model::text_id::{CatalogId, PoolId, RecommenderId};
 
+use super::recent::RecentDocument;
 use crate::template::markdown::{self, is_link};
 
 /// The maximum number of blocks in a template. Email clients truncate longer messages.
@@ -15,8 +16,8 @@ pub const PRODUCTS_MAX: usize = 4;
 /// The maximum number of items that a cart shows. Further ones are left out, so that email clients do not truncate it.
 pub const CART_ITEMS_MAX: usize = 20;
 
-/// A part of an email. Set exactly one of `heading`, `text`, `image`, `button`, `products`, `cart`, `divider` and
-/// `mjml`, or both `image` and `text` to show them side by side. Words and links can have values, such as
+/// A part of an email. Set exactly one of `heading`, `text`, `image`, `button`, `products`, `cart`, `code`,
+/// `divider` and `mjml`, or both `image` and `text` to show them side by side. Words and links can have values, such as
 /// `{{ customer.first_name }}`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -38,6 +39,8 @@ pub struct EmailBlock {
     pub products: Option<ProductsBlock>,
     /// The items of the cart or the order in the event that started the journey.
     pub cart: Option<CartBlock>,
+    /// A pool of single-use codes. The block shows the recipient's code.
+    pub code: Option<PoolId>,
     /// If `true`, a horizontal line.
     #[serde(default)]
     pub divider: bool,
@@ -69,7 +72,7 @@ pub struct BlockTranslation {
 }
 
 /// Items with their fields `name` (or `title`), `price`, `image` (or `image_url`) and `url` (or `link`). Set either
-/// `catalog` and `items`, or `recommender`.
+/// `catalog` with `items` or `recent`, or `recommender`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Products")]
@@ -82,7 +85,9 @@ pub struct ProductsBlock {
     pub items: Vec<String>,
     /// The recommender that chooses items for each customer.
     pub recommender: Option<RecommenderId>,
-    /// How many items it chooses. Defaults to 3.
+    /// Selects the items from the customer's latest events.
+    pub recent: Option<RecentDocument>,
+    /// How many items `recommender` or `recent` chooses. Defaults to 3.
     #[schemars(range(min = 1, max = PRODUCTS_MAX))]
     pub count: Option<usize>,
     /// The currency of prices that are numbers, such as `EUR`. By default a price is printed as it is stored.
@@ -137,13 +142,15 @@ impl EmailBlock {
             self.button.is_some(),
             self.products.is_some(),
             self.cart.is_some(),
+            self.code.is_some(),
             self.divider,
             self.mjml.is_some(),
         ];
         if kinds.into_iter().filter(|is_set| *is_set).count() != 1 {
             problems.push((
                 "",
-                "expected one of `heading`, `text`, `image`, `button`, `products`, `cart`, `divider` and `mjml`",
+                "expected one of `heading`, `text`, `image`, `button`, `products`, `cart`, `code`, `divider` and \
+                 `mjml`",
             ));
         }
         for (field, words) in self.translatable_fields() {
@@ -180,7 +187,10 @@ impl ProductsBlock {
     fn problem(&self) -> Option<(&'static str, &'static str)> {
         match (&self.catalog, &self.recommender) {
             (Some(_), Some(_)) | (None, None) => Some(("products", "choose either a `catalog` or a `recommender`")),
-            (Some(_), None) if !(1..=PRODUCTS_MAX).contains(&self.items.len()) => {
+            _ if self.recent.is_some() && !self.items.is_empty() => {
+                Some(("products.items", "`recent` chooses the items: move these into its `fallback`"))
+            }
+            (Some(_), None) if self.recent.is_none() && !(1..=PRODUCTS_MAX).contains(&self.items.len()) => {
                 Some(("products.items", "expected the ids of 1 to 4 items: add another block for more"))
             }
             _ if self.count.is_some_and(|count| !(1..=PRODUCTS_MAX).contains(&count)) => {
@@ -212,4 +222,9 @@ fn currency_problem(field: &'static str, currency: Option<&String>) -> Option<(&
 /// The variable that has the items of a block.
 pub fn products_variable(index: usize) -> String {
     format!("products_of_block_{index}")
+}
+
+/// The variable that has the single-use code of a block.
+pub(crate) fn code_variable(index: usize) -> String {
+    format!("code_of_block_{index}")
 }

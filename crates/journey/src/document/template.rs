@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::iter;
 
-use baton_model::text_id::{CatalogId, Owner, RecommenderId, TemplateId};
+use baton_model::text_id::{CatalogId, Owner, PoolId, RecommenderId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 use baton_rules::OneOrMany;
 
 use super::block::{BLOCKS_MAX, EmailBlock};
+use super::recent::RecentDocument;
 use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::email::{AttachmentDocument, ENTRIES_MAX, EmailOptions, UtmDocument};
 use crate::template::{ProviderTemplateDocument, TemplateContent};
@@ -126,7 +127,7 @@ pub struct TranslationDocument {
 }
 
 /// A variable of a template. Write `{}` for a variable that every message step must supply.
-#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
+#[derive(Debug, Clone, Default, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Variable")]
 pub struct VariableDocument {
@@ -141,7 +142,14 @@ pub struct VariableDocument {
     /// supplies.
     #[serde(default)]
     pub recommender: Option<RecommenderId>,
-    /// The most items that the `recommender` gives.
+    /// Fills the variable from the customer's latest events. With `catalog` the template sees items, and otherwise the
+    /// values themselves.
+    #[serde(default)]
+    pub recent: Option<RecentDocument>,
+    /// A pool of single-use codes. The template sees the code of the enrolment.
+    #[serde(default)]
+    pub pool: Option<PoolId>,
+    /// The most items that `recommender` or `recent` gives.
     #[serde(default)]
     #[schemars(range(min = 1, max = COUNT_MAX), extend("default" = COUNT_DEFAULT))]
     pub count: Option<usize>,

@@ -5,7 +5,7 @@ use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::value::Value;
 
-use crate::document::block::{BLOCKS_MAX, ProductsBlock, products_variable};
+use crate::document::block::{BLOCKS_MAX, ProductsBlock, code_variable, products_variable};
 use crate::document::template::{TemplateDocument, VariableDocument};
 use crate::error::DocumentReporter;
 use crate::template::TemplateContent;
@@ -38,6 +38,7 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>
     }
     for (index, block) in blocks.iter().enumerate() {
         reporter.require_format(DataFormat::CARTS_AND_BROWSER_VIEWS, &list.item(index), &["cart"]);
+        reporter.require_format(DataFormat::RECENT_ITEMS_AND_CODES, &list.item(index), &["code"]);
         let problems = block.problems();
         for (field, problem) in &problems {
             reporter.add(&list.item(index).join(field), *problem);
@@ -83,17 +84,20 @@ pub(super) fn lay_out(
     layout.finish(body.view_in_browser, content);
 }
 
-/// The variable of each block of products, with its name and the field that defines it.
+/// The variable of each block with products or a code, with its name and the field that defines it.
 pub(super) fn variables(body: &TemplateDocument) -> impl Iterator<Item = (String, DocumentPath, VariableDocument)> {
     body.blocks.iter().flatten().enumerate().filter_map(|(index, block)| {
-        let ProductsBlock { catalog, items, recommender, count, .. } = block.products.clone()?;
-        let default = catalog.is_some().then(|| Value::List(items.into_iter().map(Value::String).collect()));
-        let count = recommender.is_some().then(|| count.unwrap_or(PRODUCTS_DEFAULT));
-        Some((
-            products_variable(index),
-            DocumentPath::root().field("blocks").item(index).field("products"),
-            VariableDocument { default, catalog, recommender, count },
-        ))
+        let path = DocumentPath::root().field("blocks").item(index);
+        if block.code.is_some() {
+            let variable = VariableDocument { pool: block.code.clone(), ..VariableDocument::default() };
+            return Some((code_variable(index), path.field("code"), variable));
+        }
+        let ProductsBlock { catalog, items, recommender, recent, count, .. } = block.products.clone()?;
+        let is_chosen = catalog.is_some() && recent.is_none();
+        let default = is_chosen.then(|| Value::List(items.into_iter().map(Value::String).collect()));
+        let count = (recommender.is_some() || recent.is_some()).then(|| count.unwrap_or(PRODUCTS_DEFAULT));
+        let variable = VariableDocument { default, catalog, recommender, recent, pool: None, count };
+        Some((products_variable(index), path.field("products"), variable))
     })
 }
 

@@ -7,21 +7,19 @@ use baton_model::brand::Brand;
 use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::Taxonomy;
-use baton_model::text_id::{CatalogId, PurposeId, RecommenderId, TemplateId};
+use baton_model::text_id::{PurposeId, TemplateId};
 use baton_rules::ReferenceTarget;
 
-use super::blocks;
+use super::{blocks, variables};
 use crate::definitions::Definitions;
-use crate::document::template::{TemplateDocument, VariableDocument};
+use crate::document::template::TemplateDocument;
 use crate::document::{Document, DocumentBody, DocumentKind};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
-use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::email::{ENTRIES_MAX, EmailOptions};
 use crate::template::markdown::literal;
 use crate::template::{
     BUTTONS_MAX, PARAMETERS_MAX, ProviderTemplateDocument, Template, TemplateContent, TemplateTranslation,
-    TemplateVariable,
 };
 use crate::text::path::DocumentPath;
 
@@ -64,10 +62,16 @@ pub(crate) fn compile(
         blocks::check(body, &mut reporter);
         let declared =
             body.vars.iter().map(|(name, written)| (name.clone(), root.field("vars").field(name), written.clone()));
-        let variables = declared
+        let variables: BTreeMap<_, _> = declared
             .chain(blocks::variables(body))
-            .map(|(name, path, written)| (name, variable(&path, written, set, &mut reporter)))
+            .map(|(name, path, written)| (name, variables::compile(&path, written, set, &mut reporter)))
             .collect();
+        if variables.values().any(|variable| variable.pool.is_some()) {
+            for (field, _) in [("cc", &body.cc), ("bcc", &body.bcc)].iter().filter(|(_, copies)| copies.is_some()) {
+                let message = format!("a copy would give the single-use code to a second person: remove `{field}`");
+                reporter.add(&root.field(field), message);
+            }
+        }
         let mut content = body.default_content();
         if content.from.is_none() && content.subject.is_some() {
             content.from = set.brand.sender.as_deref().map(literal);
@@ -89,34 +93,6 @@ pub(crate) fn compile(
         templates.insert(id.clone(), Template { id, content, languages, variables, tracking, has_browser_view });
     }
     templates
-}
-
-fn variable(
-    path: &DocumentPath,
-    written: VariableDocument,
-    set: &Definitions,
-    reporter: &mut DocumentReporter<'_>,
-) -> TemplateVariable {
-    let VariableDocument { default, catalog, recommender, count } = written;
-    if let Some(id) = &catalog {
-        reporter.check_document_reference(
-            &path.field("catalog"),
-            DocumentKind::Catalog,
-            id.as_str(),
-            set.catalogs.keys().map(CatalogId::as_str),
-        );
-    }
-    if let Some(id) = &recommender {
-        let known = set.recommenders.keys().map(RecommenderId::as_str);
-        reporter.check_document_reference(&path.field("recommender"), DocumentKind::Recommender, id.as_str(), known);
-    }
-    if recommender.is_some() && (catalog.is_some() || default.is_some()) {
-        reporter.add(path, "a recommender has its own `catalog` and `fallback`: remove `catalog` and `default` here");
-    }
-    if count.is_some_and(|count| recommender.is_none() || !(1..=COUNT_MAX).contains(&count)) {
-        reporter.add(&path.field("count"), format!("expected 1 to {COUNT_MAX} items, together with `recommender`"));
-    }
-    TemplateVariable { default, catalog, recommender: recommender.map(|id| (id, count.unwrap_or(COUNT_DEFAULT))) }
 }
 
 /// Compiles the translations. A message never mixes languages, so each translation needs every part that the default

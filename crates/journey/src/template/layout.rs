@@ -5,10 +5,12 @@ use baton_model::language::Language;
 
 use super::markdown::{self, escape_plain_text, literal};
 use super::{BlockOrigin, TemplateContent};
-use crate::document::block::{CART_ITEMS_MAX, CartBlock, EmailBlock, ProductsBlock, products_variable};
+use crate::document::block::{CART_ITEMS_MAX, CartBlock, EmailBlock, ProductsBlock, code_variable, products_variable};
 
 const SANS_SERIF: &str = "Helvetica, Arial, sans-serif";
 const SERIF: &str = "Georgia, serif";
+/// Tells the letter O from the digit 0.
+const MONOSPACE: &str = "Menlo, Consolas, monospace";
 
 /// Has a contrast of 4.5 on every background of a [`Palette`].
 const FOOTER_COLOUR: &str = "#55555c";
@@ -55,7 +57,7 @@ impl<'b> EmailLayout<'b> {
     /// Appends a block, which must be valid. Consecutive blocks with one component share a column, because each section
     /// adds about 1.5 KB of HTML.
     pub(crate) fn add(&mut self, index: usize, field: String, block: &EmailBlock) {
-        let components = self.components(block);
+        let components = self.components(index, block);
         let class = format!("css-class=\"block-{index}\"");
         let shares_column = components.len() == 1 && block.products.is_none() && block.mjml.is_none();
         self.set_shared_column(shares_column);
@@ -116,7 +118,7 @@ impl<'b> EmailLayout<'b> {
     }
 
     /// Returns the MJML and the plain text of the block's built-in components.
-    fn components(&self, block: &EmailBlock) -> Vec<(String, String)> {
+    fn components(&self, index: usize, block: &EmailBlock) -> Vec<(String, String)> {
         let link = block.link.as_deref().unwrap_or_default().trim();
         let href = if link.is_empty() { String::new() } else { format!(" href=\"{}\"", escape_plain_text(link)) };
         let mut components = Vec::new();
@@ -138,6 +140,15 @@ impl<'b> EmailLayout<'b> {
             components.push((mjml, format!("{label}: {link}")));
         }
         components.extend(block.cart.as_ref().map(cart));
+        if block.code.is_some() {
+            let code = format!("{{{{ vars.{} }}}}", code_variable(index));
+            let style = format!("display:inline-block;padding:12px 20px;border:2px dashed {}", self.palette.accent);
+            let mjml = format!(
+                "<mj-text align=\"center\" font-size=\"22px\" font-family=\"{MONOSPACE}\">\
+                 <b style=\"{style}\">{code}</b></mj-text>"
+            );
+            components.push((mjml, code));
+        }
         if block.divider {
             let mjml = "<mj-divider border-width=\"1px\" border-color=\"#dddddd\" />";
             components.push((mjml.to_owned(), "---".to_owned()));

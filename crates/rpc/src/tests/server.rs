@@ -75,6 +75,7 @@ async fn reflection_lists_every_service() {
         "baton.v1.ApprovalService",
         "baton.v1.BroadcastService",
         "baton.v1.CatalogService",
+        "baton.v1.CodeService",
         "baton.v1.ContactService",
         "baton.v1.ConversationService",
         "baton.v1.CustomerService",

@@ -24,6 +24,8 @@ pub(super) struct AggregateCondition {
     pub(super) selection: EventSelection,
     pub(super) function: AggregateFunction,
     pub(super) bounds: AggregateBounds,
+    /// The name under which journeys read the result.
+    pub(super) name: Option<Box<str>>,
 }
 
 impl RuleEvaluator<'_, '_> {

@@ -12,6 +12,7 @@ use super::aggregate::AggregateCondition;
 use super::condition::{RandomSample, RuleCondition};
 use super::did::DidCondition;
 use super::message::MessageCondition;
+use super::named_number::{CAUSE_PROPERTY, NAME_BYTES_MAX, SEGMENT_PROPERTY};
 use super::occurrences::EventSelection;
 use super::score::{ScoreCondition, ScoreScale};
 use super::selector::EventSelector;
@@ -184,9 +185,11 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         let filter = filter?;
         let filter_moves = filter.as_ref().is_some_and(|(_, reads)| reads.now);
         // The newest n matches decide whether there are at least n, unless the filter's result can change over time.
-        let newest = if *times.end() == usize::MAX && !filter_moves { *times.start() } else { usize::MAX };
+        let needs_all = *times.end() != usize::MAX || filter_moves || did.name.is_some();
+        let newest = if needs_all { usize::MAX } else { *times.start() };
         let selection = self.selection(Some(&did.event), filter, Vec::new(), window?, newest);
-        Some(DidCondition { selection, times })
+        self.check_name(did.name.as_deref())?;
+        Some(DidCondition { selection, times, name: did.name.as_deref().map(Box::from) })
     }
 
     fn sequence(&mut self, sequence: &SequenceDocument) -> Option<SequenceCondition> {
@@ -255,7 +258,39 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
             self.errors.add_reference_at("property", ReferenceTarget::Property(name.clone()));
         }
         let selection = self.selection(Some(&aggregate.event), filter?, property, window?, usize::MAX);
-        Some(AggregateCondition { selection, function: aggregate.function, bounds: bounds? })
+        let AggregateDocument { function, name, .. } = aggregate;
+        // These return an event's own text, which may be from an unsigned browser event.
+        if name.is_some() && matches!(function, AggregateFunction::First | AggregateFunction::Last) {
+            return self.error(format!("`as` names only numbers: remove it from `fn: {}`", function.name()));
+        }
+        self.check_name(name.as_deref())?;
+        Some(AggregateCondition {
+            selection,
+            function: *function,
+            bounds: bounds?,
+            name: name.as_deref().map(Box::from),
+        })
+    }
+
+    /// Checks the `as` of a count or an aggregate.
+    fn check_name(&mut self, name: Option<&str>) -> Option<()> {
+        let Some(name) = name else { return Some(()) };
+        self.at("as", |compiler| {
+            compiler.errors.add_reference(ReferenceTarget::Format(DataFormat::SEGMENT_REASONS));
+            // Scores are known only where a segment is compiled.
+            if compiler.names.scores.is_none() {
+                return compiler.error("only the rule of a segment can name a number: remove `as`");
+            }
+            let is_word = name.starts_with(|sign: char| sign.is_ascii_alphabetic())
+                && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_');
+            if !is_word || name.len() > NAME_BYTES_MAX || [SEGMENT_PROPERTY, CAUSE_PROPERTY].contains(&name) {
+                return compiler.error(format!(
+                    "invalid name `{name}`: expected up to {NAME_BYTES_MAX} letters, digits or `_`, such as `orders`, \
+                     other than `{SEGMENT_PROPERTY}` and `{CAUSE_PROPERTY}`"
+                ));
+            }
+            Some(())
+        })
     }
 
     fn bounds(&mut self, function: AggregateFunction, bounds: &AggregateBounds) -> Option<AggregateBounds> {

@@ -8,11 +8,16 @@ use super::occurrences::EventSelection;
 use crate::outcome::{RuleOutcome, earlier};
 use crate::trace::EvaluationTrace;
 
+/// The operand under which an explanation has the number of events.
+pub(super) const TIMES_OPERAND: &str = "times";
+
 /// The number of selected events must be in a range.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct DidCondition {
     pub(super) selection: EventSelection,
     pub(super) times: RangeInclusive<usize>,
+    /// The name under which journeys read the number of events.
+    pub(super) name: Option<Box<str>>,
 }
 
 impl RuleEvaluator<'_, '_> {
@@ -26,7 +31,7 @@ impl RuleEvaluator<'_, '_> {
         let window = &did.selection.window;
         let members = window.members(times, self.scope.at, self.facts.zone);
         let value = did.times.contains(&members.len());
-        trace.operand("times", || match members.len() {
+        trace.operand(TIMES_OPERAND, || match members.len() {
             more if more >= did.selection.newest_max => format!("{} or more", did.selection.newest_max).as_str().into(),
             times => i64::try_from(times).unwrap_or(i64::MAX).into(),
         });

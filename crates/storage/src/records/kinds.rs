@@ -199,6 +199,10 @@ kinds! {
     FanOut = 0x7a,
     /// The result of such a fan-out, in the system group.
     EndedFanOut = 0x7b,
+    /// A pool of single-use codes, one of its codes, or the enrolment that has one, in the system group.
+    Code = 0x7c,
+    /// The next available code of a pool, in the system group.
+    CodeCursor = 0x7d,
 }
 
 /// How backups and privacy operations treat the rows of one kind.
@@ -392,6 +396,12 @@ impl RowKind {
                 ExportHandling::Redundant,
                 ErasureHandling::Forwarded,
             ),
+            Self::Code => personal(
+                BackupInclusion::System,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Hashed,
+            ),
             Self::Suppression => personal(
                 BackupInclusion::List,
                 MergeHandling::Kept,
@@ -456,6 +466,7 @@ impl RowKind {
             | Self::FeedState
             | Self::Incarnation
             | Self::EndedFanOut
+            | Self::CodeCursor
             | Self::RestoreSource => impersonal(BackupInclusion::Omitted),
             Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention => {
                 impersonal(BackupInclusion::ArchiveOnly)
@@ -524,8 +535,10 @@ impl RowKind {
             | Self::FitTable
             | Self::Image
             | Self::Draft
+            | Self::Code
             | Self::FanOut
             | Self::EndedFanOut
+            | Self::CodeCursor
             | Self::SyncedList
             | Self::SyncedMember
             | Self::Rebuild

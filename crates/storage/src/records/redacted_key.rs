@@ -50,7 +50,9 @@ fn personal_part(key: &[u8]) -> PersonalPart {
             PersonalPart::CustomerAt(start + segment_bytes)
         }
         // These keys have an address, two customer ids, or a provider's message id, which can encode the recipient.
+        // A single-use code is as private.
         RowKind::Address
+        | RowKind::Code
         | RowKind::OptOut
         | RowKind::Request
         | RowKind::ProviderId
@@ -94,6 +96,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::MergeSettings
         | RowKind::Retention
         | RowKind::Budget
+        | RowKind::CodeCursor
         | RowKind::Proposal
         | RowKind::ProposalDetails
         | RowKind::FitTable

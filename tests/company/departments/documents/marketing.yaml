@@ -6,7 +6,7 @@
 ---
 {kind: Segment, id: subscribers, rule: {subscribed: news}}
 ---
-{kind: Segment, id: buyers, rule: {did: {event: Order Completed, where: event.properties.total > 0}}}
+{kind: Segment, id: buyers, rule: {did: {event: Order Completed, where: event.properties.total > 0, as: orders}}}
 ---
 {kind: Segment, id: prospects, rule: {subscribed: news}}
 ---
@@ -25,6 +25,9 @@ utm: {source: newsletter}
 view_in_browser: true
 blocks:
   - text: '{{ message.journey }}: new teas for {{ customer.id }}'
+  - products:
+      catalog: teas
+      recent: {event: Order Completed, items: event.properties.tea, within: 30d, fallback: [rooibos]}
   - {button: Taste them, link: 'https://shop.example/teas?message={{ message.id }}'}
 ---
 {kind: Template, id: confirm, subject: Please confirm, text: '{{ message.journey }}: {{ message.confirm_url }}'}
@@ -35,7 +38,24 @@ category: transactional
 entry: {api: true}
 steps: [{id: ask, message: {channel: email, template: confirm, confirm: {purpose: marketing, topic: news, form: true}}}]
 ---
-{kind: Template, id: hello, subject: Welcome, text: '{{ message.journey }}: to leave, visit {{ unsubscribe_url }}'}
+kind: Template
+id: hello
+subject: Welcome
+text: >-
+  {{ message.journey }}: order {{ context.orders }} was {{ context.cause.properties.order_id }}. Use {{ vars.code }} next
+  time. To leave, visit {{ unsubscribe_url }}
+vars: {code: {pool: welcome}}
+---
+{kind: Policy, id: news-first, applies_to: all, checks: [{look_ahead: {within: 3h, channels: [push], before: [email]}}]}
+---
+kind: Journey
+id: brewing-tip
+category: marketing
+topic: news
+purpose: marketing
+priority: 20
+entry: {event: Timer Used}
+steps: [{id: send, message: {channel: push, template: note}}]
 ---
 kind: Journey
 id: welcome

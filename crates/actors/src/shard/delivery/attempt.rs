@@ -87,7 +87,7 @@ impl ShardActor {
         waiting.last_provider = provider.or(waiting.last_provider);
         let was_provider_called = !matches!(outcome, AttemptOutcome::NotAttempted(_));
         let outcome = match outcome {
-            outcome if outcome.is_over_budget() => outcome,
+            outcome if outcome.is_shortage() => outcome,
             // A stepped test clock waits until every send of its instant has finished, so an unavailable provider must
             // count as a failure, or the step might never end. `waiting.permit` is set only if the attempt began during
             // the step. An earlier attempt is reported to the customer unchanged.

@@ -67,7 +67,7 @@ impl FinishedAttempt {
 
     /// Returns whether the send needs another attempt.
     fn needs_retry(&self) -> bool {
-        (self.outcome.returns_permit() && !self.outcome.is_over_budget())
+        (self.outcome.returns_permit() && !self.outcome.is_shortage())
             || matches!(self.outcome, AttemptOutcome::Failed(_) | AttemptOutcome::Unknown(_))
     }
 

@@ -111,6 +111,7 @@ impl ToDo {
     fn tasks(&self, documents: &[pb::Definition]) -> Vec<Task> {
         let tasks = [
             self.failed_messages(documents),
+            self.missing_codes(documents),
             self.stuck_customers(documents),
             self.waiting_customers(),
             self.approvals(documents),
@@ -134,6 +135,20 @@ impl ToDo {
             detail: html! { @if has_others { "Most in " } (name(documents, &row.journey)) " · " (cause) },
             verb: "Fix",
             address: PageUrl::new(page),
+            tone: "bad",
+            icon: WARNING_ICON,
+        })
+    }
+
+    fn missing_codes(&self, documents: &[pb::Definition]) -> Option<Task> {
+        let waiting = self.rows().iter().flat_map(|row| row.held_now.iter().map(move |held| (row, held)));
+        let waiting = waiting.filter(|(_, held)| held.name == ReasonCode::NoCode.as_str() && held.count > 0);
+        let (row, _) = waiting.clone().max_by_key(|(_, held)| held.count)?;
+        Some(Task {
+            title: counted_state(waiting.map(|(_, held)| held.count).sum(), "message", "waiting for a code"),
+            detail: html! { (name(documents, &row.journey)) " · its pool ran out" },
+            verb: "Upload",
+            address: PageUrl::new("codes"),
             tone: "bad",
             icon: WARNING_ICON,
         })

@@ -105,6 +105,12 @@ pub(in crate::verbs) fn text(audience: &pb::Audience) -> String {
             customer_ids.join(", ")
         ));
     }
+    for pb::Count { name, count, .. } in &audience.short_pools {
+        lines.push(format!(
+            "warning: the pool `{name}` has {} left, so further messages would wait: add more with `baton code upload`",
+            counted(count, "code")
+        ));
+    }
     lines.extend(
         audience.warnings.iter().map(|warning| format!("warning: {}", crate::display::document_error(warning))),
     );

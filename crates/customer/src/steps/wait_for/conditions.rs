@@ -108,10 +108,10 @@ pub(super) fn is_satisfied(
             return false;
         }
         WaitCondition::SegmentEnters(wanted) => {
-            return matches!(input.stimulus, Stimulus::Segment { segment, entered: true } if segment == wanted);
+            return matches!(input.stimulus, Stimulus::Segment(change) if change.entered && change.segment == *wanted);
         }
         WaitCondition::SegmentExits(wanted) => {
-            return matches!(input.stimulus, Stimulus::Segment { segment, entered: false } if segment == wanted);
+            return matches!(input.stimulus, Stimulus::Segment(change) if !change.entered && change.segment == *wanted);
         }
         WaitCondition::When(rule) if input.due || input.changed_facts.affects(rule.reads()) => {
             evaluate_rule(turn, step_visit, rule, evaluation)

@@ -20,6 +20,7 @@ use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::message::{ChannelStrategy, MessageAdvance, MessageStep, OnNotSent};
 use crate::suggestions::one_of;
+use crate::template::TemplateVariable;
 use crate::text::path::DocumentPath;
 
 pub(crate) fn compile(
@@ -326,7 +327,8 @@ fn check_template(
     };
     let given = &document.vars;
     for name in template.variables.iter().filter(|(name, variable)| {
-        variable.default.is_none() && variable.recommender.is_none() && !given.contains_key(*name)
+        let has_value = variable.default.is_some() || variable.recommender.is_some() || variable.is_filled_by_baton();
+        !has_value && !given.contains_key(*name)
     }) {
         let message = format!(
             "the template needs the variable `{0}`: add `vars: {{{0}: ...}}`, or give the variable a default in \
@@ -342,6 +344,13 @@ fn check_template(
             name,
             template.variables.keys().map(String::as_str),
         );
+    }
+    let is_filled = |name: &&String| template.variables.get(*name).is_some_and(TemplateVariable::is_filled_by_baton);
+    for name in given.keys().filter(is_filled) {
+        cx.error(&path.field("vars").field(name), format!("the template fills `{name}` itself: remove it here"));
+    }
+    if has_own_recipient(document) && template.codes().next().is_some() {
+        cx.error(&at, "a single-use code is for the customer, and this message goes to someone else: remove the code");
     }
     // A misspelt variable would make the guard false for every customer.
     for reference in guard.into_iter().flat_map(HasReferences::references) {

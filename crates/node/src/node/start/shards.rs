@@ -6,6 +6,7 @@ use baton_actors::{Arbiters, CustomerMemory, ShardPorts};
 use baton_actors::{IngestTraffic, MergeWork};
 use baton_config::Config;
 use baton_control::budgets::NodeBudgets;
+use baton_control::codes::NodeCodes;
 use baton_control::definitions::DefinitionStore;
 use baton_control::rule_health::FailingRules;
 use baton_control::settings::SettingsUpdater;
@@ -100,6 +101,7 @@ pub(super) async fn start(
     context.jobs.spawn(Job::continuous("budgets", &budgets, NodeBudgets::run_returns));
     let shared_ports = SharedPorts {
         budgets: Arc::clone(&budgets),
+        codes: Arc::new(NodeCodes::new(Arc::clone(system), raft.peers.clone())),
         merge_work,
         delivery_runtime: delivery.handle().clone(),
         node: context.node(),
@@ -151,6 +153,7 @@ struct SharedPorts {
     links: Arc<dyn UnsubscribeLinks>,
     list: Arc<SuppressionList>,
     budgets: Arc<NodeBudgets>,
+    codes: Arc<NodeCodes>,
     courier: Arc<dyn Courier>,
     memory: Arc<CustomerMemory>,
     traffic: Arc<IngestTraffic>,
@@ -172,6 +175,7 @@ impl SharedPorts {
             erasure_ids: Arc::clone(&self.list) as _,
             merges: self.merge_work.clone(),
             budgets: Arc::clone(&self.budgets) as _,
+            codes: Arc::clone(&self.codes) as _,
             courier: Arc::clone(&self.courier),
             library: self.definitions.library(),
             settings: self.settings.for_shard(shard.shard),

@@ -4,7 +4,7 @@
 use baton_model::encoding::put_text;
 use baton_model::text_id::{
     ChannelId, CorrelationKey, CustomerId, EventName, JourneyId, KeyName, MeasureId, MessageId, Owner, PolicyId,
-    PurposeId, SegmentId, SourceId, StepId, SyncId, TemplateId, TextIdError, TicketId, TopicId,
+    PoolId, PurposeId, SegmentId, SourceId, StepId, SyncId, TemplateId, TextIdError, TicketId, TopicId,
 };
 use smol_str::SmolStr;
 
@@ -52,7 +52,7 @@ macro_rules! text_ids {
     };
 }
 
-text_ids!(CorrelationKey, CustomerId, KeyName, MessageId, Owner, SourceId, SyncId, TicketId);
+text_ids!(CorrelationKey, CustomerId, KeyName, MessageId, Owner, PoolId, SourceId, SyncId, TicketId);
 text_ids!(ChannelId, EventName, JourneyId, MeasureId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
 
 fn invalid(error: &TextIdError) -> MalformedDataError {

@@ -4,6 +4,8 @@
 //! Its inputs are a *permit*, the customer's committed decision to allow the attempt, and usually an *admission*, a
 //! reserved slot at a provider.
 
+mod codes;
+
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
@@ -136,14 +138,17 @@ impl AttemptJob {
         result.map_or_else(|suppressed| AttemptOutcome::Refused(suppressed).into(), attempt_result)
     }
 
-    /// Reads the items of a message, which are stored so that each attempt shows the same. Its attachments go into the
-    /// cache, so that no provider's slot waits for their download.
+    /// Reads the items of a message and takes its codes, which are stored so that each attempt shows the same. Its
+    /// attachments go into the cache, so that no provider's slot waits for their download.
     async fn prepare(&self, mut permit: DeliveryPermit) -> AttemptOutcome {
         let items = self.ports.items.resolve(permit.version, &permit.template, &permit.vars).await;
-        let items = match items {
+        let mut items = match items {
             Ok(items) => items,
             Err(error) => return items_error_outcome(error, &SensitiveValues::default()),
         };
+        if let Err(outcome) = self.replace_sample_codes(&permit, &mut items).await {
+            return outcome;
+        }
         let has_files = |definitions: &Definitions| {
             Some(!definitions.templates.get(&permit.template)?.content.email.attachments.is_empty())
         };
