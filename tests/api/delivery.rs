@@ -177,6 +177,24 @@ async fn a_message_whose_retries_are_exhausted_waits_for_a_person() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_broadcasts_report_counts_a_dead_letter_as_not_sent() {
+    let fixture = Fixture::start_with("attempts_max = 1").await;
+    fixture.sinks.webhook.script([ScriptedResponse::Refuse(500, None)]);
+    let broadcast = "{kind: Journey, id: notice, category: service, entry: {schedule: {at: now}}, \
+                     steps: [{id: note, message: {channel: app, template: note, vars: {name: {value: you}}}}]}";
+    apply(&fixture.node, broadcast).await;
+    fixture.message("app", "dead").await;
+    let url = format!("http://{}/console/journey?id=notice", fixture.node.http());
+    let page = eventually("the report has the dead letter", async || {
+        Some(tests::curl::curl(&[&url], b"").await.body).filter(|page| page.contains("Every attempt failed"))
+    })
+    .await;
+    for text in ["Not sent to 1 person", "of 1 customer", "0 sent, 0 waiting, 1 not sent."] {
+        assert!(page.contains(text), "`{text}` is not in: {page}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn graceful_shutdown_awaits_the_provider_and_resends_nothing() {
     let mut fixture = Fixture::start().await;
     let slow = ScriptedResponse::AcceptAndStall(Duration::from_secs(1));

@@ -44,7 +44,7 @@ fn a_large_pool_is_deleted_and_then_forgotten_in_several_batches() {
     let rows = empty(&directory);
     let all: Vec<_> = (0..4_000).map(|number| format!("TEA-{number}")).collect();
     rows.write(&spring(&*rows).add(&*rows, &all).unwrap()).unwrap();
-    rows.write(&codes::give(&*rows, &claims(&Vec::from_iter(0..1_500))).unwrap().1).unwrap();
+    rows.write(&codes::give(&*rows, &claims(&(0..1_500).collect::<Vec<_>>())).unwrap().1).unwrap();
     while spring(&*rows).record.deleted_at.is_none() {
         rows.write(&spring(&*rows).delete(&*rows, Timestamp::UNIX_EPOCH).unwrap()).unwrap();
     }

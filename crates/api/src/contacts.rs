@@ -23,7 +23,7 @@ use futures::FutureExt as _;
 use tonic::{Request, Response, Status};
 
 use self::matching::ContactMatch;
-use self::request::{ParsedContact, parse_consent};
+use self::request::{ParsedContact, parse_consent, use_sms_answers};
 use crate::customers::CustomerService;
 use crate::customers::addresses::AddressHolders;
 use crate::suppressions::import::import_name;
@@ -87,6 +87,7 @@ impl ContactService {
         check_workspace(request.workspace)?;
         self.0.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         request.name = import_name(&request.name)?;
+        let is_for_sms = use_sms_answers(&mut request, &self.0.definitions.newest().current().taxonomy);
         let consent = parse_consent(&request, self.0.definitions.newest().current())?;
         if request.contacts.iter().any(|contact| contact.subscribed) {
             request.purposes = consent.purposes.iter().map(ToString::to_string).collect();
@@ -149,6 +150,7 @@ impl ContactService {
             topics: request.topics,
             suppressed: count(ImportEffect::Activated) + followed,
             lifts_kept: count(ImportEffect::LiftKept),
+            is_for_sms,
         })
     }
 

@@ -15,7 +15,7 @@ mod codec;
 mod commands;
 mod comparison;
 mod copies;
-mod defaults;
+pub(crate) mod defaults;
 mod diagram;
 mod draft;
 mod findings;

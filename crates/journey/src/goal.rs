@@ -37,6 +37,8 @@ pub enum GoalTrigger {
         status: MessageStatus,
         /// The only step whose messages count, if there is one.
         step: Option<StepId>,
+        /// Whether only an open by a person counts.
+        ignores_machines: bool,
     },
 }
 
@@ -57,8 +59,8 @@ impl Goal {
     pub fn name(&self) -> String {
         match &self.trigger {
             GoalTrigger::Event(pattern) => pattern.event.to_string(),
-            GoalTrigger::Status { status, step: None } => format!("message {}", status.name()),
-            GoalTrigger::Status { status, step: Some(step) } => format!("{step} {}", status.name()),
+            GoalTrigger::Status { status, step: None, .. } => format!("message {}", status.name()),
+            GoalTrigger::Status { status, step: Some(step), .. } => format!("{step} {}", status.name()),
         }
     }
 

@@ -38,6 +38,14 @@ pub struct EntrySchedule {
     pub candidates: ScheduleCandidates,
 }
 
+impl EntrySchedule {
+    /// Whether its audience reads anything but the membership of `segment`.
+    pub fn reads_more_than(&self, segment: &SegmentId) -> bool {
+        let membership = RuleReads { segments: BTreeSet::from([segment.clone()]), ..RuleReads::default() };
+        self.audience.as_ref().is_some_and(|rule| *rule.reads() != membership)
+    }
+}
+
 /// The customers whom a schedule may admit, derived from its `audience`, the journey's `audience` and `entry.where`.
 #[derive(Debug, Clone, Default)]
 pub struct ScheduleCandidates {

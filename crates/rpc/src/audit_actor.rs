@@ -129,7 +129,7 @@ attributed! {
     pb::CreateProposalRequest,
     pb::DecideApprovalRequest, pb::DecideProposalRequest, pb::DropMessageRequest, pb::EndJourneyRequest,
     pb::EraseCustomerRequest, pb::ExportSuppressionsRequest, pb::ImportSuppressionsRequest,
-    pb::DeleteImageRequest, pb::ImportContactsRequest, pb::UndoContactImportRequest, pb::UndoSuppressionImportRequest,
+    pb::DeleteImageRequest, pb::DeletePoolRequest, pb::ImportContactsRequest, pb::UndoContactImportRequest, pb::UndoSuppressionImportRequest,
     pb::LiftSuppressionRequest, pb::MergeCustomersRequest, pb::PauseCustomerRequest, pb::ResendMessageRequest,
     pb::RestoreFitRequest, pb::ResumeCustomerRequest, pb::RetryMessageRequest, pb::SaveDraftRequest,
     pb::StartExportRequest, pb::UpdateContactRequest,

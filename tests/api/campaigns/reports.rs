@@ -75,7 +75,8 @@ async fn opens_by_people_and_by_machines_are_counted_apart_whatever_the_channel_
         let mut shop = CampaignFixture::start().await;
         shop.apply(&format!("{{kind: Channel, id: email, type: email, ignore_machines: {ignores_machines}}}")).await;
         shop.add(&["ada@gmail.com", "bob@gmail.com", "cy@icloud.com", "dan@example.org", "eve@hotmail.com"]).await;
-        shop.apply(&journey("news", NOW)).await;
+        let goal = "goal: {status: opened, ignore_machines: true, within: 1d}";
+        shop.apply(&journey("news", &format!("{NOW}, {goal}"))).await;
         shop.sent_by("02T10:00").await;
         // The email stays with the provider that it went to.
         shop.caller.run("event send ada --trait email=ada@gmx.de").await;
@@ -99,6 +100,7 @@ async fn opens_by_people_and_by_machines_are_counted_apart_whatever_the_channel_
                 "outlook 1 0.00% 0.00% 0.00% 100.00% (high) 0.00% other 1",
             ],
         );
+        assert_eq!(shop.json("broadcast report news").await["figures"]["goals"], 2);
         assert_shows(&shop.words("journey stats news --by mailbox-provider").await, &["news at icloud - 1"]);
         assert_shows(
             &shop.page("journey?id=news").await,
@@ -106,7 +108,7 @@ async fn opens_by_people_and_by_machines_are_counted_apart_whatever_the_channel_
                 "Opened 50.0 % 2 people, without machines",
                 "1 by machines only",
                 "1 did not open",
-                "Outlook, Hotmail: above",
+                "Outlook, Hotmail: above the safe rate, with 1 bounce.",
             ],
         );
         assert_eq!(shop.send_again("unopened", "", "02T11:00").await, ["dan"]);
@@ -175,6 +177,25 @@ async fn a_broadcast_is_compared_with_earlier_ones_once_its_window_has_closed() 
     assert_shows(&shop.page("overview").await, &["from 35 orders", "Broadcasts €350", "All campaigns 100 35 €350"]);
     assert_shows(&shop.page("overview?period=week").await, &["€310 ↑ 675 % €40.00 in the 7 days before"]);
     assert_shows(&shop.page("overview?period=month").await, &["€0 in the 28 days before", "No campaign has sent"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn home_and_the_report_say_what_they_leave_out() {
+    let shop = CampaignFixture::start().await;
+    shop.add(&["ada@example.org", "bob@example.org"]).await;
+    let mut documents = vec!["{kind: Segment, id: readers, rule: 'has(customer.traits.email)'}".to_owned()];
+    documents.extend((1..=5).map(|number| journey(&format!("sent-{number}"), NOW)));
+    let members = "{segment: readers}";
+    let some = "{all: [{segment: readers}, {not: {message: {journey: sent-1, status: opened}}}]}";
+    for (day, audience) in [(3, members), (4, some), (5, members), (6, members)] {
+        let entry = format!("entry: {{schedule: {{at: '2026-03-0{day}T08:00:00Z', audience: {audience}}}}}");
+        documents.push(journey(&format!("issue-{day}"), &entry));
+    }
+    shop.apply(&documents.join("\n---\n")).await;
+    shop.sent_by("02T10:00").await;
+    assert_shows(&shop.page("overview").await, &["Others 2 All campaigns 10", "Coming up See more"]);
+    assert_shows(&shop.page("journey?id=issue-3").await, &["Goes out to readers"]);
+    assert_shows(&shop.page("journey?id=issue-4").await, &["Goes out to a part of readers"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

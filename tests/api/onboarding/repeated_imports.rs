@@ -74,6 +74,27 @@ async fn phone_numbers_keep_their_own_permission() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_topic_for_sms_follows_the_column_about_sms() {
+    let file = "Email,Accepts Email Marketing,Phone,Accepts SMS Marketing\nada@x.org,yes,,no\n\
+                ben@x.org,no,+12025550102,yes\ncy@x.org,yes,+12025550103,";
+    for (topics, subscribers, expected) in
+        [("--topic texts", 1, ["", "texts/sms", ""]), ("--topic texts --topic news", 2, ["news/sms", "", "news/sms"])]
+    {
+        let topic = "{kind: Topic, id: texts, default: unsubscribed, channels: [sms]}";
+        let shop = start(&format!("{{kind: Channel, id: sms, type: sms}}\n---\n{topic}")).await;
+        let import = shop.import(file, topics).await;
+        assert_eq!(import["outcomes"]["subscribed"], subscribers, "{import}");
+        let traits = json!({"phone": "+12025550101"});
+        shop.event(json!({"customer_id": "ada@x.org", "type": "identify", "traits": traits})).await;
+        for (id, expected) in ["ada@x.org", "ben@x.org", "cy@x.org"].into_iter().zip(expected) {
+            let permitted = shop.permitted(id).await;
+            let by_sms: Vec<_> = permitted.split(' ').filter(|pair| pair.ends_with("/sms")).collect();
+            assert_eq!(by_sms.join(" "), expected, "{id} with {topics}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_later_import_keeps_ids_types_and_tags() {
     let shop = OnboardingFixture::start().await;
     let traits = json!({"email": "old@x.org", "points": "5", "joined": "03/24/2020"});

@@ -111,7 +111,7 @@ async function aSpreadsheetIsImported() {
   await page.getByLabel("“left” means").selectOption("unsubscribed");
   await sees(page, "Choose a permission");
   await page.getByLabel("The subscribers agreed").check();
-  await sees(page, "2 can get your newsletter");
+  await sees(page, "2 will be subscribed");
   await page.getByText("Skipped because").click();
   await sees(page, "line 9");
   await look(page);
@@ -158,6 +158,7 @@ async function aNewsletterIsDesignedAndSent() {
   for (const text of ["your postal address, Teehof 4", "Counts opens, clicks and orders within 7 days", "without a time zone, Baton uses yours: Los Angeles"]) {
     await sees(page, text);
   }
+  assert.equal(await page.locator(".checklist .wait").count(), 0, "choosing “Now” is no cause for a warning");
   await look(page, "review");
   await press(page, "Send to 2 people");
   await sees(page.locator("h1"), "First Flush!");
@@ -255,6 +256,17 @@ async function anOfferHasACodeAndWhatWasViewed() {
   assert.notEqual(ada.text.match(/TEA-\d/)[0], ben.text.match(/TEA-\d/)[0]);
 }
 
+async function aListForSmsFollowsItsOwnColumn() {
+  const page = await open();
+  await page.goto(`${root}/import`);
+  const rows = "Email,Accepts Email Marketing,Phone,Accepts SMS Marketing\nida@example.org,yes,,no\njo@example.org,yes,+12025550102,yes";
+  await page.getByLabel("Contact files").setInputFiles({ name: "customers.csv", mimeType: "text/csv", buffer: Buffer.from(rows) });
+  await page.getByLabel("The subscribers agreed").check();
+  await sees(page, "2 will be subscribed");
+  await press(page, "Create a list for SMS");
+  await sees(page, "1 will be subscribed");
+}
+
 async function settingsAndTranslationsHaveForms() {
   const page = await open();
   await page.goto(`${root}/policies`);
@@ -289,5 +301,5 @@ async function settingsAndTranslationsHaveForms() {
 
 await run([
   theListAndTheBrandAreSetUp, aSpreadsheetIsImported, aNewsletterIsDesignedAndSent, aReaderOrdersAndTheRevenueIsReported,
-  aVisitorSignsUpAndIsWelcomed, anOfferHasACodeAndWhatWasViewed, settingsAndTranslationsHaveForms,
+  aVisitorSignsUpAndIsWelcomed, anOfferHasACodeAndWhatWasViewed, settingsAndTranslationsHaveForms, aListForSmsFollowsItsOwnColumn,
 ]);

@@ -283,9 +283,10 @@ async function nothingThatIsTypedIsLost() {
 
 async function everyStarterIsValidAndNoFormChangesItsDocument() {
   const page = await logIn("mara");
+  // Only the author knows the address of the cart.
   for (const starter of ["Abandoned cart", "Win-back", "Birthday", "Receipt"]) {
     await create(page, "Journey", `My ${starter}`, starter);
-    assert.equal(await page.locator("header .pill.bad").count(), 0, starter);
+    assert.equal(await page.locator("header .pill.bad").count(), starter === "Abandoned cart" ? 1 : 0, starter);
   }
   const [plain, before] = [await logIn("mara", "overview", { javaScriptEnabled: false }), await call("DraftService/List", {})];
   for (const path of ["Journey/offer&step=which", "Journey/offer&tab=settings", "Journey/offer&tab=yaml", "Broadcast/first-flush", "Template/welcome"]) {
@@ -344,6 +345,8 @@ async function anSmsNeedsItsOwnConsent() {
   await field(page, "Text").fill("All our teas are half price until Sunday night, in the shop and online. {{ unsubscribe_url }}");
   await sees(page, "As an SMS: 2 parts");
   await counts(page, "#recipients", /0 of \d+ will get it/);
+  await visit(page, "Review and send");
+  await sees(page.locator(".checklist .wait"), "No one would get it now.");
 }
 
 async function aBroadcastIsProposedAndEditedAgain() {

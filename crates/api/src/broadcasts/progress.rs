@@ -116,6 +116,12 @@ impl JourneyService {
             is_local_time: earliest.map(|(first, _)| first) != latest.map(|(first, _)| first),
             channel: string_or_empty(journey.messages().find_map(|(_, message)| message.channels.first())),
             segment: string_or_empty(audience_segment(journey)),
+            is_part_of_segment: journey
+                .entry
+                .schedule
+                .as_ref()
+                .zip(audience_segment(journey))
+                .is_some_and(|(schedule, segment)| schedule.reads_more_than(segment)),
         }
     }
 }
@@ -132,5 +138,6 @@ fn progress(row: &pb::Figures) -> pb::BroadcastProgress {
         waiting: row.waiting.max(pending_messages(row)),
         not_sent: refused.map(|count| count.count).sum(),
         unknown: row.unknown,
+        dead: row.dead,
     }
 }

@@ -29,6 +29,7 @@ pub(super) struct ParsedContact {
     /// The contact's phone number on each of those channels.
     pub(super) declined_numbers: Vec<CanonicalAddress>,
     pub(super) is_subscribed: bool,
+    pub(super) accepts_sms: Option<bool>,
     pub(super) opt_outs: Vec<SuppressionCause>,
     pub(super) update_time: Option<Timestamp>,
     pub(super) consent_time: Option<Timestamp>,
@@ -79,6 +80,7 @@ impl ParsedContact {
             declined_numbers: declined_channels.iter().copied().filter_map(number_on).collect(),
             declined_channels,
             is_subscribed: contact.subscribed && opt_outs.is_empty(),
+            accepts_sms: contact.sms_subscribed,
             opt_outs,
             update_time: parse_optional_timestamp("update_time", contact.update_time)?,
             consent_time: parse_optional_timestamp("consent_time", contact.consent_time)?,
@@ -92,6 +94,25 @@ pub(super) fn traits_of(contact: &pb::Contact) -> Result<Fields, String> {
         return Ok(Fields::new());
     }
     Ok(fields::pack_json(&contact.traits_json).map_err(|error| format!("traits: {error}"))?.to_fields())
+}
+
+/// Whether a topic is sent only by SMS.
+pub(super) fn is_sms_topic(topic: &str, taxonomy: &Taxonomy) -> bool {
+    let is_sms = |id| taxonomy.channels.get(id).is_some_and(|channel| channel.kind == ChannelKind::Sms);
+    taxonomy.topics.get(topic).is_some_and(|topic| !topic.channels.is_empty() && topic.channels.iter().all(is_sms))
+}
+
+/// Replaces each contact's answer about email with their answer about SMS, if the request names only topics for SMS.
+/// Returns whether it does.
+pub(super) fn use_sms_answers(request: &mut pb::ImportContactsRequest, taxonomy: &Taxonomy) -> bool {
+    let is_for_sms = !request.topics.is_empty() && request.topics.iter().all(|topic| is_sms_topic(topic, taxonomy));
+    for contact in request.contacts.iter_mut().filter(|_| is_for_sms) {
+        if let Some(answer) = contact.sms_subscribed {
+            contact.subscribed = answer;
+            contact.declined = false;
+        }
+    }
+    is_for_sms
 }
 
 /// Parses the consent that the request's contacts give or decline. A default is used only where there is no choice, and

@@ -31,7 +31,7 @@ use baton_wire::pb::v1::{self as pb, ContactChange};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 
-use super::request::{ParsedContact, parse_consent, traits_of};
+use super::request::{ParsedContact, is_sms_topic, parse_consent, traits_of};
 use super::{ContactService, skipped};
 
 /// What a shard stores under a customer id.
@@ -158,8 +158,12 @@ impl ContactService {
             }
             let mut new_consent = ImportedConsent::default();
             if update.contact.is_subscribed {
-                new_consent = update.record_consent(consent, now);
-                let permitted = update.permissions(consent, channel_of(&update), &listed, taxonomy);
+                let mut agreed = consent.clone();
+                if update.contact.accepts_sms == Some(false) {
+                    agreed.topics.retain(|topic| !is_sms_topic(topic.as_str(), taxonomy));
+                }
+                new_consent = update.record_consent(&agreed, now);
+                let permitted = update.permissions(&agreed, channel_of(&update), &listed, taxonomy);
                 result.opted_out = permitted.contains(&false);
                 // The consent would still permit other channels.
                 if !permitted.contains(&true) {

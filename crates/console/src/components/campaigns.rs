@@ -41,7 +41,9 @@ pub(crate) fn percentage(rate: &pb::Rate, value: f64) -> String {
 /// The day and the audience of a broadcast, such as `Tue 2 March 2027 · Subscribers`.
 pub(crate) fn day_and_audience(broadcast: &pb::Broadcast, zone: &str, segments: &[pb::Definition]) -> String {
     let day = TimeFormatter::in_zone(zone).day(broadcast.send_time);
-    let parts = [day.as_str(), display_name(segments, "Segment", &broadcast.segment)];
+    let part = if broadcast.is_part_of_segment { "part of " } else { "" };
+    let audience = format!("{part}{}", display_name(segments, "Segment", &broadcast.segment));
+    let parts = [day, audience];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" · ")
 }
 

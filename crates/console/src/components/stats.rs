@@ -23,7 +23,7 @@ const REASONS: [(&str, &str); 21] = [
     ("guard", "sending condition not met"),
     ("exit_rule", "left the journey before sending"),
     ("provider", "rejected by the provider"),
-    ("render", "render error"),
+    ("render", "the message lacks a value"),
     ("entry_where", "entry conditions not met"),
     ("already_live", "already in the journey"),
     ("reentry_never", "re-entry not allowed"),

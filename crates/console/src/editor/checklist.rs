@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::codec::{EVERYONE, FieldCodec};
 use super::findings::DraftFinding;
 use super::message_previews::DraftPreviews;
+use super::recipients::AudienceWarnings;
 use super::{Editor, broadcast, split_name};
 use crate::components::text::{count_with_noun, prose};
 use crate::page_url::PageUrl;
@@ -42,7 +43,7 @@ struct Broadcast<'e> {
 }
 
 /// `timing` says when the broadcast goes out.
-pub(super) fn render(editor: &Editor, previews: &DraftPreviews, timing: &str) -> Markup {
+pub(super) fn render(editor: &Editor, previews: &DraftPreviews, warnings: AudienceWarnings, timing: &str) -> Markup {
     let draft = &editor.draft;
     let journey = draft.tree(&draft.main).unwrap_or_default();
     let names: Vec<_> = broadcast::messages(&journey).map(|index| broadcast::template(&journey, index)).collect();
@@ -57,17 +58,23 @@ pub(super) fn render(editor: &Editor, previews: &DraftPreviews, timing: &str) ->
     let content = names.first().map_or(setup.clone(), |name| editor.address(name, "")).to_string();
     let languages: Vec<_> = previews.languages.iter().map(String::as_str).collect();
     let translated = (!languages.is_empty()).then(|| Ok(format!("Also translated into {}", languages.join(", "))));
+    let audience = broadcast.audience();
+    let audience = warnings.audience.map_or(Ok(audience.clone()), |warning| Err(format!("{warning} {audience}")));
+    let complete = "No starter text, and nothing unfinished".to_owned();
+    // The author has chosen "Now", and the row of the timing says so.
+    let is_expected = |finding: &DraftFinding| finding.code == DiagnosticCode::BroadcastStarts.as_str();
     let mut rows = Vec::new();
     for (subject, summary, link) in [
-        (CheckSubject::Audience, Some(Ok(broadcast.audience())), setup.to_string()),
+        (CheckSubject::Audience, Some(audience), setup.to_string()),
         (CheckSubject::Sender, broadcast.sender().map(Ok), content.clone()),
-        (CheckSubject::Content, Some(Ok("No starter text, and nothing unfinished".to_owned())), content.clone()),
+        (CheckSubject::Content, Some(warnings.content.map_or(Ok(complete), Err)), content.clone()),
         (CheckSubject::Languages, translated, content),
         (CheckSubject::Footer, broadcast.footer(), PageUrl::editor("Brand", "default").to_string()),
         (CheckSubject::Results, Some(broadcast.results()), format!("{setup}#goal")),
         (CheckSubject::Timing, Some(Ok(timing.to_owned())), format!("{setup}#schedule")),
     ] {
-        let findings: Vec<_> = editor.check.findings.iter().filter(|it| subject_of(it) == subject).collect();
+        let findings: Vec<_> =
+            editor.check.findings.iter().filter(|it| subject_of(it) == subject && !is_expected(it)).collect();
         if summary.is_some() || !findings.is_empty() {
             rows.push(ChecklistRow { subject, findings, summary: summary.unwrap_or(Ok(String::new())), link });
         }

@@ -5,15 +5,18 @@ use baton_journey::text::edit::{self, NotEditableError};
 use baton_model::format::DataFormat;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
+use baton_wire::proposal::new_file;
 use serde_json::{Value, json};
 use tonic::Status;
 
 use super::draft::{EditorDraft, path};
 use super::split_name;
-use crate::api::ConsoleApi;
+use crate::api::{ConsoleApi, with_timeout};
+use crate::pages::publish::PUBLISH_TIMEOUT;
+use crate::visitor::ConsoleVisitor;
 
 /// The id of the channel, the topic and the purpose that the SMS starter uses. Consent to email does not cover them.
-pub(super) const SMS: &str = "sms";
+pub(crate) const SMS: &str = "sms";
 
 #[derive(Default)]
 pub(super) struct CompanyDefaults {
@@ -53,6 +56,20 @@ impl CompanyDefaults {
     pub(super) fn channel(&self, of_type: &str) -> Option<&str> {
         let ids: Vec<_> = self.channels.iter().filter(|(_, kind)| kind == of_type).map(|(id, _)| id.as_str()).collect();
         ids.iter().copied().find(|id| ids.len() == 1 || *id == of_type)
+    }
+
+    /// The channel, the topic and the purpose of a list for SMS, except those that `exists` finds by kind and id.
+    pub(super) fn sms_documents(&self, exists: impl Fn(&str, &str) -> bool) -> Vec<pb::DocumentFile> {
+        let channel = self.channel("sms").unwrap_or(SMS);
+        let topic = format!("name: Text messages\ndefault: unsubscribed\nchannels: [{}]", json!(channel));
+        [("Channel", channel, "type: sms"), ("Topic", SMS, &topic), ("Purpose", SMS, "legal_basis: consent")]
+            .into_iter()
+            .filter(|(kind, id, _)| !exists(kind, id))
+            .map(|(kind, id, fields)| pb::DocumentFile {
+                name: format!("{kind}/{id}"),
+                text: format!("kind: {kind}\nid: {id}\n{fields}\n"),
+            })
+            .collect()
     }
 
     /// The goal of a new marketing campaign whose starter has the goal `suggested`, if the company has defined revenue.
@@ -98,6 +115,22 @@ impl CompanyDefaults {
         }
         Ok(text)
     }
+}
+
+/// Publishes what the company lacks of a list for SMS.
+pub(crate) async fn publish_sms_list(visitor: &ConsoleVisitor) -> Result<(), Status> {
+    let api = &visitor.api;
+    let catalogue = api.documents("").await?;
+    let exists = |kind: &str, id: &str| catalogue.iter().any(|document| document.kind == kind && document.id == id);
+    let mut files = CompanyDefaults::load(api, &catalogue).await?.sms_documents(exists);
+    for file in &mut files {
+        file.name = new_file(&file.name);
+    }
+    if !files.is_empty() {
+        let request = pb::ApplyRequest { files, by: visitor.name.clone(), ..Default::default() };
+        api.definitions().apply(with_timeout(PUBLISH_TIMEOUT, request)).await?;
+    }
+    Ok(())
 }
 
 /// Adds a new template with the company's defaults to a draft, and returns its id. Every new email is created here.

@@ -1,6 +1,7 @@
 //! The panel that says who would get a message, who is left out and why, and when it reaches each time zone.
 
 use baton_journey::text::edit;
+use baton_model::reason::ReasonCode;
 use baton_model::time::zone;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -15,7 +16,7 @@ use super::{broadcast, split_name};
 use crate::api::ConsoleApi;
 use crate::components::scan::{customer_link, table_with_numbers};
 use crate::components::stats::{reason, total};
-use crate::components::text::number;
+use crate::components::text::{count_with_noun, number};
 use crate::components::time_zones::{city, zone_link};
 use crate::page_url::PageUrl;
 use crate::pages::audience;
@@ -28,6 +29,33 @@ enum SendTime {
     /// At this time in each recipient's zone.
     Local(DateTime),
     Instant(Timestamp),
+}
+
+/// What only the audience of a broadcast reveals.
+#[derive(Default)]
+pub(super) struct AudienceWarnings {
+    pub(super) audience: Option<String>,
+    pub(super) content: Option<String>,
+}
+
+/// Checks the draft's broadcast against as many customers as one page of the panel counts.
+pub(super) async fn warnings(api: &ConsoleApi, draft: &EditorDraft) -> Result<AudienceWarnings, Status> {
+    let journey = split_name(&draft.main).1.to_owned();
+    let request = pb::GetAudienceRequest { journey, files: draft.stored.files.clone(), ..Default::default() };
+    let pb::Audience { sent, held, not_sent, next_page_token, .. } =
+        audience::count(api, &PageUrl::new("edit"), request).await?;
+    let is_complete = next_page_token.is_empty();
+    let unrendered = not_sent.iter().find(|count| count.name == ReasonCode::Render.as_str());
+    Ok(AudienceWarnings {
+        audience: (is_complete && total(&sent) + total(&held) == 0).then(|| "No one would get it now.".to_owned()),
+        content: unrendered.map(|count| {
+            format!(
+                "It uses a value that is missing for {}{}, who would not get it. Give the value a fallback.",
+                if is_complete { "" } else { "at least " },
+                count_with_noun(count.count, "customer")
+            )
+        }),
+    })
 }
 
 pub(super) async fn show(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {

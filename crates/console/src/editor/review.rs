@@ -10,6 +10,7 @@ use super::draft::EditorDraft;
 use super::findings::DraftValidation;
 use super::message_previews::DraftPreviews;
 use super::names::NameSuggestions;
+use super::recipients::{self, AudienceWarnings};
 use super::{Editor, broadcast, checklist, panels, split_name};
 use crate::actions::FormAction;
 use crate::api::{ConsoleApi, with_timeout};
@@ -39,13 +40,18 @@ pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
         Some(time) => broadcast::describe_publish_effect(api, &draft.main, &time, changes).await,
         None => String::new(),
     };
+    let mut warnings = AudienceWarnings::default();
+    if draft.is_broadcast() && is_ready {
+        // If this fails, the panel of the recipients shows the error.
+        warnings = recipients::warnings(api, draft).await.unwrap_or_default();
+    }
     // A broadcast has its own recipients beside the button.
     let is_other = |message: &&pb::MessageStep| !draft.is_broadcast() || message.journey != split_name(&draft.main).1;
     let messages: Vec<_> = editor.check.messages.iter().filter(is_other).cloned().collect();
     let panel_id = if draft.is_broadcast() { "other-recipients" } else { "recipients" };
     html! { div.with-side.review {
         div {
-            @if draft.is_broadcast() { (checklist::render(editor, &previews, &timing)) } @else { (summary(editor, &timing)) }
+            @if draft.is_broadcast() { (checklist::render(editor, &previews, warnings, &timing)) } @else { (summary(editor, &timing)) }
             @for one in overtaken { (one) }
             (previews.sheet(editor))
             @if is_ready {

@@ -30,13 +30,6 @@ pub(super) const TEXT: &str = include_str!("starters/text.yaml");
 /// The order event of the starters, which the company's own replaces.
 const ORDER_EVENT: &str = "Order Completed";
 
-/// What the SMS starter adds to its draft, unless the company has it already.
-const SMS_DOCUMENTS: [(&str, &str); 3] = [
-    ("Channel", "kind: Channel\nid: sms\ntype: sms\n"),
-    ("Topic", "kind: Topic\nid: sms\nname: Text messages\ndefault: unsubscribed\n"),
-    ("Purpose", "kind: Purpose\nid: sms\nlegal_basis: consent\n"),
-];
-
 /// The kind, label, description and documents of each starter.
 pub(super) const STARTERS: [(&str, &str, &str, &str); 22] = [
     ("Journey", "Welcome", "Greets customers who join a segment.", include_str!("starters/welcome.yaml")),
@@ -277,16 +270,8 @@ fn fill(draft: &mut EditorDraft, starter: &str, template: Option<&str>) -> Resul
 /// Gives an SMS broadcast the channel, the topic and the purpose that the company lacks.
 fn add_sms_documents(draft: &mut EditorDraft) -> Result<(), NotEditableError> {
     let channel = draft.defaults.channel("sms").unwrap_or(SMS).to_owned();
-    for (kind, text) in SMS_DOCUMENTS {
-        let id = if kind == "Channel" { channel.as_str() } else { SMS };
-        if !draft.ids(kind).contains(&id) {
-            let text = match kind {
-                "Topic" => edit::set(text, &path("channels"), &json!([channel]))?,
-                _ => text.to_owned(),
-            };
-            draft.files.push(pb::DocumentFile { name: format!("{kind}/{id}"), text });
-        }
-    }
+    let missing = draft.defaults.sms_documents(|kind, id| draft.ids(kind).contains(&id));
+    draft.files.extend(missing);
     draft.edit(&draft.main.clone(), |text| edit::set(text, &path("steps[0].message.channel"), &channel.into()))
 }
 

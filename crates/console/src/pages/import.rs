@@ -26,6 +26,7 @@ use tokio::sync::Semaphore;
 
 use super::ConsolePage;
 use crate::api::with_timeout;
+use crate::editor::defaults::{self, SMS};
 use crate::error::ConsoleError;
 use crate::frame;
 use crate::page_url::PageUrl;
@@ -116,6 +117,12 @@ async fn process(
         api.insights().list_event_names(pb::ListEventNamesRequest::default()).await.map(tonic::Response::into_inner)
     };
     import.keep_text_traits(names, async |request| Ok(api.customers().search(request).await?.into_inner())).await?;
+    let mut choices = choices.clone();
+    if choices.get("do") == "add-sms-list" {
+        defaults::publish_sms_list(visitor).await?;
+        choices = choices.with("topic", SMS).with("purpose", SMS);
+    }
+    let choices = &choices;
     let documents = visitor.api.documents("").await?;
     let dry_run = choices.get("do") != "import";
     let side = if !import.has_addresses() {

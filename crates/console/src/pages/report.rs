@@ -129,8 +129,10 @@ pub(super) fn tabs(journey: &pb::Journey, shows_steps: bool) -> Markup {
 /// Says who got the broadcast and when, or when it goes out.
 fn headline(view: &ReportView<'_>, segments: &[pb::Definition]) -> Markup {
     let ReportView { report, broadcast, figures, noun } = view;
-    let audience = figures.sent + figures.unknown + figures.waiting + unsent::total(figures);
+    let waiting = figures.waiting.saturating_sub(figures.dead);
+    let audience = figures.sent + figures.unknown + waiting + unsent::total(figures);
     let segment = html! {
+        @if broadcast.is_part_of_segment { "a part of " }
         a href=(PageUrl::editor("Segment", &broadcast.segment)) {
             bdi { (display_name(segments, "Segment", &broadcast.segment)) }
         }

@@ -19,6 +19,7 @@ use baton_stats::{CounterKind, CounterValue};
 use jiff::{SignedDuration, Timestamp};
 
 use super::note_outcome;
+use crate::phases::goals::NewStatuses;
 use crate::phases::{fire_timers, goals, pass};
 use crate::profile;
 use crate::profile::addresses::{UNREGISTERED, address_hash, bar};
@@ -54,8 +55,8 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let detail = report.detail.clone();
     turn.open_input(DecisionCause::Outcome(send), HistoryInput::Report { send, status, reported_at: at, detail });
     let source = if report.detail.is_empty() { "report" } else { &report.detail };
-    record_opener(turn, send, report);
-    apply_status(turn, send, &StatusChange { status, at, source, all_channels_of_kind: false });
+    let is_first_by_person = record_opener(turn, send, report);
+    apply_status(turn, send, &StatusChange { status, at, source, all_channels_of_kind: false, is_first_by_person });
     if status == MessageStatus::Clicked {
         count_click(turn, send, &report.detail);
     }
@@ -74,7 +75,13 @@ pub(super) fn bounce_if_unreachable(turn: &mut Turn<'_>, send: SendId, outcome: 
         apply_status(
             turn,
             send,
-            &StatusChange { status: MessageStatus::Bounced, at, source: detail, all_channels_of_kind: true },
+            &StatusChange {
+                status: MessageStatus::Bounced,
+                at,
+                source: detail,
+                all_channels_of_kind: true,
+                is_first_by_person: false,
+            },
         );
     }
 }
@@ -87,6 +94,8 @@ struct StatusChange<'f> {
     source: &'f str,
     /// Whether a suppression applies to every channel of the same kind.
     all_channels_of_kind: bool,
+    /// Whether it is the first open or click by a person.
+    is_first_by_person: bool,
 }
 
 fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
@@ -111,24 +120,32 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
             send.reached_at(*status).is_some() && before.as_ref().is_some_and(|it| it.reached_at(*status).is_none())
         };
         let statuses: Vec<_> = MessageStatus::REPORTED.into_iter().filter(is_new).collect();
-        if reported.changed {
-            goals::observe_report(turn, &send, &statuses);
+        if reported.changed || change.is_first_by_person {
+            goals::observe_report(
+                turn,
+                &send,
+                &NewStatuses { statuses, is_opened_by_person: change.is_first_by_person },
+            );
         }
     }
 }
 
-/// Records whether only machines have opened the message. It must run before the report's status is applied, because
-/// that makes a machine's open look like a person's.
-fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) {
-    let Some(send) = turn.state.ledger.get(id).filter(|_| turn.supports(DataFormat::BROADCAST_REPORTS)) else { return };
+/// Records whether only machines have opened the message, and returns whether this is the first open by a person. It
+/// must run before the report's status is applied, because that makes a machine's open look like a person's.
+fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) -> bool {
+    let Some(send) = turn.state.ledger.get(id).filter(|_| turn.supports(DataFormat::BROADCAST_REPORTS)) else {
+        return false;
+    };
     let is_machine = has_machine_mark(&report.detail);
     let is_open = matches!(report.status, MessageStatus::Opened | MessageStatus::Clicked);
     let opener = match turn.state.ledger.sends().opened_by(&send) {
         None if is_machine => OpenedBy::Machine,
+        None => return is_open,
         Some(OpenedBy::Machine) if is_open && !is_machine => OpenedBy::Person,
-        _ => return,
+        Some(_) => return false,
     };
     turn.govern(|ledger, _, _| Arc::make_mut(ledger).set_opened_by(id, opener));
+    opener == OpenedBy::Person
 }
 
 /// Counts the first click on each link of a message, on the day on which the message was sent.
@@ -169,7 +186,7 @@ fn reclaim_address(turn: &mut Turn<'_>, send: &OutboundMessage) {
 fn suppress_address(turn: &mut Turn<'_>, send: &OutboundMessage, change: &StatusChange<'_>) {
     let current = Arc::clone(&turn.current);
     let Some(channel) = turn.environment.library.channel(&send.kind.channel, send.kind.version) else { return };
-    let StatusChange { status, at, source, all_channels_of_kind } = *change;
+    let StatusChange { status, at, source, all_channels_of_kind, .. } = *change;
     // A deleted channel may exist under a new name, so all channels of its kind are suppressed.
     let all_channels_of_kind = all_channels_of_kind || !current.taxonomy.channels.contains_key(&channel.id);
     let mut profile = Profile::clone(&turn.state.profile);

@@ -35,13 +35,20 @@ use crate::{Enrolment, Enrolments, OpenGoal};
 /// The largest value of one conversion or observation. The sum of the squares of such values stays finite.
 const AMOUNT_MAX: f64 = 1e15;
 
+/// What a delivery report says about a message for the first time.
+pub(crate) struct NewStatuses {
+    pub statuses: Vec<MessageStatus>,
+    /// A person has opened it. A machine may have done so before.
+    pub is_opened_by_person: bool,
+}
+
 /// Something that may reach goals.
 #[derive(Clone, Copy)]
 pub(crate) enum GoalSignal<'s> {
     /// An event.
     Event(&'s StoredEvent),
     /// A message has just reached these statuses.
-    Statuses(&'s OutboundMessage, &'s [MessageStatus]),
+    Statuses(&'s OutboundMessage, &'s NewStatuses),
     /// This order is refunded.
     Refund(&'s StoredEvent, RefundShare),
 }
@@ -130,7 +137,7 @@ pub(super) struct ReachedGoal {
 }
 
 /// Checks a delivery report against the goals.
-pub(crate) fn observe_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &[MessageStatus]) {
+pub(crate) fn observe_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &NewStatuses) {
     let signal = GoalSignal::Statuses(send, statuses);
     let reached = check_enrolment(turn, send.enrolment, signal).into_iter().collect();
     settle(turn, signal, reached, None);
@@ -337,7 +344,8 @@ pub fn goal_value(value: Option<&Value>) -> Option<f64> {
 pub(super) fn concerns(goal: &Goal, signal: GoalSignal<'_>) -> bool {
     match (&goal.trigger, signal) {
         (GoalTrigger::Event(pattern), GoalSignal::Event(event)) => pattern.event == event.name,
-        (GoalTrigger::Status { status, .. }, GoalSignal::Statuses(_, statuses)) => statuses.contains(status),
+        (GoalTrigger::Status { ignores_machines: true, .. }, GoalSignal::Statuses(_, new)) => new.is_opened_by_person,
+        (GoalTrigger::Status { status, .. }, GoalSignal::Statuses(_, new)) => new.statuses.contains(status),
         (_, GoalSignal::Refund(..)) => goal.revenue.is_some(),
         _ => false,
     }

@@ -8,6 +8,7 @@ use baton_wire::pb::v1 as pb;
 use futures::stream::{FuturesOrdered, StreamExt as _};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::report::SentRow;
 use super::row::ContactRow;
 use super::{
     ColumnQuestion, ContactColumn, ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus,
@@ -61,7 +62,7 @@ pub struct ContactImport {
 #[derive(Default)]
 struct Batch {
     contacts: Vec<pb::Contact>,
-    rows: Vec<(SourceRow, RowOutcome)>,
+    rows: Vec<SentRow>,
     bytes: usize,
 }
 
@@ -195,8 +196,8 @@ impl ContactImport {
                 .any(|column| column.field == ContactField::trait_for("phone") && !column.examples.is_empty())
         {
             notes.push(
-                "Consent to a purpose covers all channels. Use another purpose for SMS, unless these contacts \
-                 agreed to both.",
+                "Consent to a purpose covers all channels. For SMS, import the file again with a separate purpose \
+                 and a topic for SMS.",
             );
         }
         notes
@@ -304,7 +305,7 @@ fn is_stored_date(value: &str) -> bool {
 
 impl Batch {
     fn push(&mut self, row: SourceRow, contact: ContactRow) {
-        self.rows.push((row, contact.outcome()));
+        self.rows.push(SentRow { row, outcome: contact.outcome(), sms_outcome: contact.sms_outcome() });
         let contact = contact.into_pb();
         self.bytes += contact.traits_json.len();
         self.contacts.push(contact);

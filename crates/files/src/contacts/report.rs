@@ -17,6 +17,14 @@ pub struct SourceRow {
     pub cells: RowCells,
 }
 
+/// A row in a request, with its outcome as far as the file determines it.
+pub(super) struct SentRow {
+    pub(super) row: SourceRow,
+    pub(super) outcome: RowOutcome,
+    /// Replaces `outcome` if the import is for SMS.
+    pub(super) sms_outcome: RowOutcome,
+}
+
 /// What became of a row. Each row has exactly one outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RowOutcome {
@@ -86,11 +94,11 @@ impl ContactImportReport {
 
     pub(super) fn add(
         &mut self,
-        sent: &[(SourceRow, RowOutcome)],
+        sent: &[SentRow],
         response: pb::ImportContactsResponse,
         observe: &mut impl FnMut(&SourceRow, RowOutcome, &str),
     ) {
-        for ((row, stated), result) in sent.iter().zip(&response.results) {
+        for (SentRow { row, outcome, sms_outcome }, result) in sent.iter().zip(&response.results) {
             match result.change() {
                 pb::ContactChange::Created => self.created += 1,
                 pb::ContactChange::Updated => self.updated += 1,
@@ -98,7 +106,7 @@ impl ContactImportReport {
                 _ => {}
             }
             self.tags_removed += u64::from(result.tags_removed);
-            let outcome = match stated {
+            let outcome = match if response.is_for_sms { sms_outcome } else { outcome } {
                 _ if !result.problem.is_empty() => RowOutcome::Skipped,
                 RowOutcome::Subscribed if result.opted_out => RowOutcome::OptOutKept,
                 RowOutcome::NotSubscribed if result.opted_out => RowOutcome::Unsubscribed,

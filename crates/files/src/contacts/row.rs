@@ -27,6 +27,8 @@ pub(super) struct ContactRow {
     /// A column about which the user has not decided may say no.
     is_doubtful: bool,
     declined_channels: BTreeSet<&'static str>,
+    /// Whether they have agreed to SMS, if the file has a separate column for that.
+    accepts_sms: Option<bool>,
     /// A status column says no.
     has_declined: bool,
     statuses: BTreeSet<ContactStatus>,
@@ -49,6 +51,16 @@ impl ContactRow {
             ContactStatus::NotSubscribed => RowOutcome::NotSubscribed,
             ContactStatus::Unsubscribed | ContactStatus::Complained => RowOutcome::Unsubscribed,
             ContactStatus::Bounced => RowOutcome::Bounced,
+        }
+    }
+
+    /// The same for an import into a list for SMS.
+    pub(super) fn sms_outcome(&self) -> RowOutcome {
+        match self.accepts_sms.filter(|_| self.status().cause().is_none()) {
+            None => self.outcome(),
+            Some(true) if self.is_doubtful => RowOutcome::Undecided,
+            Some(true) => RowOutcome::Subscribed,
+            Some(false) => RowOutcome::NotSubscribed,
         }
     }
 
@@ -79,6 +91,7 @@ impl ContactRow {
         self.statuses.extend(other.statuses);
         self.is_doubtful |= other.is_doubtful;
         self.declined_channels.extend(other.declined_channels);
+        self.accepts_sms = self.accepts_sms.into_iter().chain(other.accepts_sms).min();
         self.has_declined |= other.has_declined;
         self.consent_time = self.consent_time.max(other.consent_time);
         self.opt_out_time = self.opt_out_time.max(other.opt_out_time);
@@ -88,6 +101,7 @@ impl ContactRow {
     pub(super) fn into_pb(self) -> pb::Contact {
         pb::Contact {
             subscribed: self.outcome() == RowOutcome::Subscribed,
+            sms_subscribed: self.accepts_sms.map(|_| self.sms_outcome() == RowOutcome::Subscribed),
             former_customer_id: if self.customer_id.is_empty() { String::new() } else { self.former_customer_id },
             declined_channels: self.declined_channels.into_iter().map(str::to_owned).collect(),
             opt_outs: self.statuses.iter().filter_map(|status| Some(status.cause()?.name().to_owned())).collect(),
@@ -371,6 +385,12 @@ impl ContactFile {
                 _ => false,
             };
         }
+        contact.accepts_sms = if contact.declined_channels.contains("sms") {
+            Some(false)
+        } else {
+            let may_subscribe = self.least_status.is_none_or(|status| status == ContactStatus::Subscribed);
+            self.cells_of(row, &ContactField::SmsStatus).map(|cell| may_subscribe && !text(cell).is_empty()).min()
+        };
     }
 }
 

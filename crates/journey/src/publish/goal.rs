@@ -20,6 +20,11 @@ pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Optio
     let path = DocumentPath::root().field("goal");
     cx.reporter.require_format(DataFormat::TRIALS, &path, &["message", "outcome", "status"]);
     cx.reporter.require_format(DataFormat::REVENUE, &path, &["revenue"]);
+    cx.reporter.require_format(DataFormat::BROADCAST_REPORTS, &path, &["ignore_machines"]);
+    if goal.ignore_machines && goal.status != Some(MessageStatus::Opened) {
+        let message = "`ignore_machines` needs `status: opened`: for clicks, set `ignore_machines` on the channel";
+        cx.error(&path.field("ignore_machines"), message);
+    }
     if goal.revenue {
         cx.reporter.add_reference(
             &path.field("revenue"),
@@ -35,7 +40,7 @@ pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Optio
         }
         (None, Some(status)) if goal.filter.is_none() && goal.matching.is_none() => {
             check_status(status, goal.message.as_ref(), &path, cx);
-            Some(GoalTrigger::Status { status, step: goal.message.clone() })
+            Some(GoalTrigger::Status { status, step: goal.message.clone(), ignores_machines: goal.ignore_machines })
         }
         _ => {
             let message = "a goal needs either `event`, optionally with `where` and `match`, or `status`, \

@@ -194,6 +194,7 @@ service! {
     archive(peer::ArchiveRound) -> peer::ArchiveReport;
     merge(peer::MergeCall) -> peer::MergeReply;
     draw_budget(peer::BudgetDraw) -> peer::BudgetGrant;
+    draw_codes(peer::CodeDraw) -> peer::CodeGrant;
     read_sync_members(peer::SyncQuery) -> peer::SyncMembers;
     read_feed(peer::FeedQuery) -> peer::FeedPage;
     requeue_erasures(peer::ErasureRequeue) -> peer::ErasureRequeueResponse;

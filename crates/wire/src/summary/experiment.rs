@@ -120,8 +120,9 @@ pub fn experiment_notes(experiment: &pb::Experiment) -> Vec<String> {
         basis
             .filter(|it| !it.shared_with.is_empty())
             .map(|it| format!("The result includes the effect and cost of {}.", it.shared_with.join(", "))),
-        (open > 0 && experiment.obstacle.is_empty())
-            .then(|| format!("The window is still open for {}, whose outcome is provisional.", counted(open, "unit"))),
+        (open > 0 && experiment.obstacle.is_empty()).then(|| {
+            format!("The window is still open for {}, whose outcome is provisional.", counted(open, "participant"))
+        }),
         (periods > 1).then(|| {
             format!(
                 "The groups are compared within each of {periods} periods, \

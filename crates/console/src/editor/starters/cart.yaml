@@ -16,6 +16,7 @@ steps:
     message:
       channel: ""
       template: ""
+      guard: '!has(context.products) || size(context.products) > 0'
 ---
 kind: Template
 id: new
@@ -26,3 +27,5 @@ blocks:
 
       We have kept your cart for you.
   - cart: {}
+  - button: Return to your cart
+    link: ""

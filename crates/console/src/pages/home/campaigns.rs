@@ -25,13 +25,23 @@ pub(super) fn render(view: &HomeView, may_create: bool) -> Markup {
     let is_journey = |row: &&pb::Figures| row.journey != AGENT_REPLY_ID && view.broadcast(&row.journey).is_none();
     let mut journeys: Vec<_> = active().filter(is_journey).collect();
     journeys.sort_by(|one, other| credit(other).value.total_cmp(&credit(one).value).then(other.sent.cmp(&one.sent)));
+    let shown: Vec<_> = broadcasts
+        .iter()
+        .map(|(row, _)| *row)
+        .take(BROADCASTS_MAX)
+        .chain(journeys.iter().copied().take(JOURNEYS_MAX))
+        .collect();
+    let all: Vec<_> = view.totals.rows.iter().collect();
+    let mut others = all.clone();
+    others.retain(|row| (row.sent > 0 || credit(row).value != 0.0) && shown.iter().all(|it| it.journey != row.journey));
     let rows = html! {
         @for (figures, broadcast) in broadcasts.iter().take(BROADCASTS_MAX) { (row(view, figures, Some(broadcast))) }
         @if !broadcasts.is_empty() && !journeys.is_empty() {
             tr.part { th colspan=(RESULT_COLUMNS.len() + 1) { "Journeys" } }
         }
         @for figures in journeys.iter().take(JOURNEYS_MAX) { (row(view, figures, None)) }
-        (total(view))
+        @if !others.is_empty() { tr { (sums(view, "Others", &others)) } }
+        tr.total { (sums(view, "All campaigns", &all)) }
     };
     let heading = [&[if broadcasts.is_empty() { "Journeys" } else { "Broadcasts" }][..], &RESULT_COLUMNS].concat();
     html! {
@@ -62,19 +72,18 @@ fn row(view: &HomeView, figures: &pb::Figures, broadcast: Option<&pb::Broadcast>
     } }
 }
 
-/// Renders the sums over all campaigns, including those that have no row.
-fn total(view: &HomeView) -> Markup {
-    let all = &view.totals.rows;
-    let revenue: f64 = all.iter().map(|row| credit(row).value).sum();
-    html! { tr.total {
-        th scope="row" { "All campaigns" }
-        td.num { (number(all.iter().map(|row| row.sent).sum())) }
+/// Renders the cells of a row that adds up campaigns.
+fn sums(view: &HomeView, label: &str, rows: &[&pb::Figures]) -> Markup {
+    let revenue: f64 = rows.iter().map(|row| credit(row).value).sum();
+    html! {
+        th scope="row" { (label) }
+        td.num { (number(rows.iter().map(|row| row.sent).sum())) }
         td.num colspan="2" {}
         @if revenue == 0.0 { td.num colspan="2" {} } @else {
-            td.num { (number(all.iter().map(credit).map(whole_orders).sum())) }
+            td.num { (number(rows.iter().map(|row| whole_orders(credit(row))).sum())) }
             td.num { (priced(revenue, &view.broadcasts.currency)) }
         }
-    } }
+    }
 }
 
 fn credit(row: &pb::Figures) -> pb::Credit {

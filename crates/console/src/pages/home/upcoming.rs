@@ -54,11 +54,12 @@ pub(super) fn render(view: &HomeView, drafts: &[UpcomingBroadcast]) -> Markup {
     let drafts = drafts
         .iter()
         .map(|draft| UpcomingBroadcast { day: draft.day.filter(|day| Some(*day) >= today), ..draft.clone() });
+    let has_more = unfinished.len() + drafts.len() > ROWS_MAX;
     let mut rows: Vec<_> =
         unfinished.into_iter().take(ROWS_MAX).map(|it| from_broadcast(view, it)).chain(drafts).collect();
     rows.sort_by_key(|row| row.day.unwrap_or(Date::MAX));
     html! { section #upcoming.sheet.fields {
-        h2 { "Coming up" }
+        div.apart { h2 { "Coming up" } @if has_more { a.action href=(PageUrl::new("broadcasts")) { "See more" } } }
         @if rows.is_empty() { p.soft { "No broadcast is scheduled." } } @else {
             div.rundown { @for row in rows.iter().take(ROWS_MAX) { a href=(row.address) {
                 span.emblem.date {

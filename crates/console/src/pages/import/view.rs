@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use super::{BYTES_MAX, ImportResults, METHOD, TOO_LARGE};
 use crate::components::forms::{document_select, input_name};
 use crate::components::text::{count_with_noun, number, prose};
+use crate::editor::defaults::SMS;
 use crate::page_url::PageUrl;
 use crate::pages::{ConsolePage, NavSection};
 use crate::visitor::ConsoleVisitor;
@@ -35,7 +36,7 @@ const TYPES: [(&str, &str); 7] = [
 const PERMISSIONS: [(ContactStatus, &str, &str); 3] = [
     (
         ContactStatus::Subscribed,
-        "The subscribers agreed to marketing email",
+        "The subscribers agreed to marketing",
         "Records their consent, with its date and source.",
     ),
     (
@@ -117,7 +118,7 @@ pub(super) fn choices(
                         }
                     } }
                 }
-                (permission(form, documents))
+                (permission(import, form, documents))
             }
             aside aria-label="Result" aria-live="polite" { (side) }
         }
@@ -134,7 +135,7 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
         section.sheet.fields {
             h2 { (if is_dry_run { "After the import" } else { "The import is complete" }) }
             @if report.rows(RowOutcome::Subscribed) > 0 {
-                p { b.large { (number(report.rows(RowOutcome::Subscribed))) } " " span.soft { "can get your newsletter" } }
+                p { b.large { (number(report.rows(RowOutcome::Subscribed))) } " " span.soft { (if is_dry_run { "will be subscribed" } else { "subscribed" }) } }
             } @else {
                 p.soft { "This import subscribes no one." }
             }
@@ -189,7 +190,9 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
     }
 }
 
-fn permission(form: &PageUrl, documents: &[pb::Definition]) -> Markup {
+fn permission(import: &ContactImport, form: &PageUrl, documents: &[pb::Definition]) -> Markup {
+    let is_about_sms = import.has(&ContactField::SmsStatus) || !import.has(&ContactField::Email);
+    let has_sms_list = documents.iter().any(|document| document.kind == "Topic" && document.id == SMS);
     let select = |name, kind| document_select(name, documents, kind, form.get(name));
     html! {
         section.sheet.fields {
@@ -207,6 +210,10 @@ fn permission(form: &PageUrl, documents: &[pb::Definition]) -> Markup {
             }
             @if documents.iter().all(|document| document.kind != "Purpose") {
                 p.note.wait { "There is no list yet. " a href=(PageUrl::new("start")) target="_blank" { "New list…" } " Then check again." }
+            }
+            @if is_about_sms && import.has_addresses() {
+                p.hint { "Consent to SMS is separate. If the file has both, import it once for each list." }
+                @if !has_sms_list { p { button name="do" value="add-sms-list" { "Create a list for SMS" } } }
             }
         }
     }

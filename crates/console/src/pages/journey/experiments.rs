@@ -50,9 +50,9 @@ pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Markup {
 /// Renders the table of an experiment's arms, with its caveats.
 pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
     let has_value = experiment.arms.iter().any(|arm| arm.value != 0.0);
-    let values = ["Value per unit", "Lift in value", "Net value"].into_iter().filter(|_| has_value);
+    let values = ["Value per participant", "Lift in value", "Net value"].into_iter().filter(|_| has_value);
     let heading: Vec<_> =
-        ["Arm", "Size", "Reached the goal", "Lift"].into_iter().chain(values).chain(["Finding"]).collect();
+        ["Group", "Size", "Reached the goal", "Lift"].into_iter().chain(values).chain(["Finding"]).collect();
     let rows = html! { @for arm in &experiment.arms { (row(experiment, arm, has_value)) } };
     let is_blocked = experiment.arms.iter().any(|arm| what_to_check(experiment, arm).is_some());
     html! {

@@ -45,12 +45,14 @@ pub(in crate::pages) fn controls(context: PageContext<'_>, broadcast: &pb::Broad
             (pill(broadcast))
             @if let Some(pause) = &broadcast.pause { " Paused by " bdi { (pause.by) } ": " bdi { (pause.reason) } }
         }
-        @if let Some(pb::BroadcastProgress { sent, waiting, not_sent, unknown }) = broadcast.progress {
+        @if let Some(pb::BroadcastProgress { sent, waiting, not_sent, unknown, dead }) = broadcast.progress {
+            @let waiting = waiting.saturating_sub(dead);
+            @let not_sent = not_sent + dead;
             @let done = sent + not_sent + unknown;
             progress value=(done) max=((done + waiting).max(1)) aria-label="Progress of the customers who have entered" {}
             p { (number(sent)) " sent, " (number(waiting)) " waiting, " (number(not_sent)) " not sent." }
         }
-        @if broadcast.state == "sending" { p.hint { "Last entry: " (TimeFormatter::UTC.full(broadcast.end_time)) } }
+        @if broadcast.state == "sending" { p.hint { "Customers can enter until " (TimeFormatter::UTC.full(broadcast.end_time)) "." } }
         div.acts {
             @if broadcast.state == "cancelled" {
                 (context.confirmed(FormAction::ResumeBroadcast, &about, "Resume", &restarting))

@@ -52,20 +52,20 @@ pub(super) fn render(view: &ReportView<'_>) -> Markup {
         div {
             h2 { "By mailbox provider" }
             @for provider in mailbox_providers {
-                @if let Some(alarm) = alarm(provider, view.figures) { p.soft { (alarm) } }
+                @if let Some(alarm) = alarm(provider) { p.soft { (alarm) } }
             }
         }
         (table_with_numbers(&heading, 1..heading.len(), &rows))
     } }
 }
 
-/// Says how many of all bounces and complaints a provider has, if it has too many of either.
-fn alarm(provider: &pb::MailboxProviderRates, whole: &pb::Figures) -> Option<String> {
-    let part = |(kind, all, noun): (RateKind, u64, &str)| {
+/// Says how many bounces and complaints a provider has, if it has too many of either.
+fn alarm(provider: &pb::MailboxProviderRates) -> Option<String> {
+    let part = |(kind, noun): (RateKind, &str)| {
         let rate = kind.find(&provider.rates).filter(|rate| rate.is_alarming)?;
-        Some(format!("{} of {}", number(rate.count), count_with_noun(all, noun)))
+        Some(count_with_noun(rate.count, noun))
     };
-    let harms = [(RateKind::Bounced, whole.bounced, "bounce"), (RateKind::Complained, whole.complained, "complaint")];
+    let harms = [(RateKind::Bounced, "bounce"), (RateKind::Complained, "complaint")];
     let parts: Vec<_> = harms.into_iter().filter_map(part).collect();
     (!parts.is_empty()).then(|| format!("{}: above the safe rate, with {}.", label(provider), parts.join(" and ")))
 }

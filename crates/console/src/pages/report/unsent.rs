@@ -13,7 +13,7 @@ use crate::page_url::PageUrl;
 /// The common causes, each with what it says about the customers and what can be done.
 const CAUSES: [(&str, &str, &str); 14] = [
     ("frequency_cap", "Had reached your message limit", "A frequency cap applied."),
-    ("max_defer", "Waited for too long", "Quiet hours, a frequency cap or a pause held the message."),
+    ("max_defer", "Waited for too long", "A policy held the message back, or every attempt to send it had failed."),
     ("bounced_before", "Their address bounced before", "Baton no longer writes to it."),
     ("complained_before", "Reported an earlier message as spam", "Baton no longer writes to them."),
     ("suppression_list", "Are on the suppression list", ""),
@@ -35,7 +35,7 @@ const FAILURES: [&str; 3] = ["address_rejected", "provider", "render"];
 const IRRELEVANT_REFUSALS: [&str; 3] = ["already_live", "reentry_never", "entry_where"];
 
 pub(super) fn total(figures: &pb::Figures) -> u64 {
-    causes(figures).map(|cause| cause.count).sum()
+    causes(figures).map(|cause| cause.count).sum::<u64>() + figures.dead
 }
 
 pub(super) fn render(view: &ReportView<'_>) -> Markup {
@@ -43,9 +43,9 @@ pub(super) fn render(view: &ReportView<'_>) -> Markup {
     let mut causes: Vec<_> = causes(view.figures).collect();
     causes.sort_by_key(|cause| (is_failure(cause), Reverse(cause.count)));
     let unsent = total(view.figures);
-    let failed: u64 = causes.iter().filter(|cause| is_failure(cause)).map(|cause| cause.count).sum();
     let pb::Figures { dead, unknown, .. } = *view.figures;
-    html! { @if unsent + dead + unknown > 0 { section #unsent.sheet.fields {
+    let failed = dead + causes.iter().filter(|cause| is_failure(cause)).map(|cause| cause.count).sum::<u64>();
+    html! { @if unsent + unknown > 0 { section #unsent.sheet.fields {
         div {
             h2 { @if unsent > 0 { "Not sent to " (people(unsent)) } @else { "Not known to be sent" } }
             @if failed > 0 && failed < unsent {
@@ -54,7 +54,7 @@ pub(super) fn render(view: &ReportView<'_>) -> Markup {
                 }
             }
         }
-        @if unsent > 0 { div.causes { @for cause in causes { (row(id, cause)) } } }
+        @if !causes.is_empty() { div.causes { @for cause in causes { (row(id, cause)) } } }
         @if dead > 0 { p.count {
             a href=(PageUrl::new("dead").with("journey", id)) { "Every attempt failed: retry or drop them" }
             span.num.danger { (number(dead)) }
