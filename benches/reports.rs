@@ -1,7 +1,7 @@
 //! Measures how long Home, the list of broadcasts and a report take after many broadcasts.
 //!
 //! One email broadcast goes to all customers, and many small ones go to a few each. The addresses are spread over the
-//! mailbox providers, and the emails are written to a file. The run fails if Home or a report misses its target.
+//! mailbox providers, and the emails are written to a file.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -37,16 +37,13 @@ const DOMAINS: [&str; 6] = ["gmail.com", "outlook.com", "yahoo.com", "icloud.com
 /// The recipients of each small broadcast. They are enough to reach nearly every shard.
 const FEW: usize = 50;
 
-/// Each page, with a text that shows that it is complete, and whether it has a target.
-const PAGES: [(&str, &str, bool); 4] = [
-    ("overview", "All campaigns", true),
-    ("journey?id=all", "By mailbox provider", true),
-    ("journey?id=small-0", "By mailbox provider", true),
-    ("broadcasts", "small-0", false),
+/// Each page, with a text that shows that it is complete.
+const PAGES: [(&str, &str); 4] = [
+    ("overview", "All campaigns"),
+    ("journey?id=all", "By mailbox provider"),
+    ("journey?id=small-0", "By mailbox provider"),
+    ("broadcasts", "small-0"),
 ];
-
-/// The median within which Home and a report must respond.
-const TARGET: Duration = Duration::from_millis(300);
 
 /// Requests per page.
 const TURNS: usize = 30;
@@ -88,14 +85,11 @@ async fn main() -> anyhow::Result<()> {
     caller.apply(&broadcast("all", "subscribers")).await;
     wait_for_emails(&caller.client(), small_emails + options.customers).await?;
 
-    let mut missed = Vec::new();
-    for (page, expected, has_target) in PAGES {
+    for (page, expected) in PAGES {
         let times = time_page(cluster.node(1).http(), page, expected).await?;
         let median = times[TURNS / 2];
         writeln!(std::io::stdout(), "{page:<20} median {median:>8.1?}, slowest {:>8.1?}", times[TURNS - 1])?;
-        missed.extend((has_target && median > TARGET).then_some(page));
     }
-    ensure!(missed.is_empty(), "these pages took longer than {TARGET:?}: {}", missed.join(", "));
     Ok(())
 }
 

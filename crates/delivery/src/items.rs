@@ -92,7 +92,7 @@ impl CatalogItems {
             items.insert(name.clone(), SAMPLE_CODE.into());
         }
         for (name, recent) in template.into_iter().flat_map(Template::recent_items) {
-            items.insert(name.clone(), Value::List(self.recent(documents, recent, vars.get(name)).await));
+            items.insert(name.clone(), Value::List(self.recent(documents, recent, vars.get(name)).await?));
         }
         for (name, (id, count)) in template.into_iter().flat_map(Template::recommendations) {
             let basis = RecommendationBasis::from_variable(name, vars.get(name).unwrap_or(&Value::Null))?;
@@ -112,33 +112,51 @@ impl CatalogItems {
         Ok(items)
     }
 
-    /// Returns the items of the `selected` ids, or else those of the fallback.
-    async fn recent(&self, documents: &Definitions, recent: &RecentItems, selected: Option<&Value>) -> Vec<Value> {
+    /// Returns the items of the `selected` ids, or else those of the fallback. A failed lookup makes the message wait only
+    /// if there is nothing to show.
+    async fn recent(
+        &self,
+        documents: &Definitions,
+        recent: &RecentItems,
+        selected: Option<&Value>,
+    ) -> Result<Vec<Value>, ItemsError> {
         let catalog = recent.catalog.as_ref().and_then(|id| documents.catalogs.get_key_value(id));
+        let mut failure = None;
         for (reason, ids) in recent.candidates(selected) {
-            let found: Vec<_> = if let Some((name, catalog)) = catalog {
-                let lookups = join_all(ids.iter().map(|id| self.find_item(name, catalog, id)));
-                lookups.await.into_iter().flatten().map(Value::Map).collect()
-            } else {
-                ids.into_iter().map(Value::from).collect()
-            };
+            let mut found = Vec::new();
+            for some in ids.chunks(recent.count) {
+                if found.len() >= recent.count {
+                    break;
+                }
+                let Some((name, catalog)) = catalog else {
+                    found.extend(some.iter().copied().map(Value::from));
+                    continue;
+                };
+                for lookup in join_all(some.iter().map(|id| self.known_item(name, catalog, id))).await {
+                    match lookup {
+                        Ok(item) => found.extend(item.map(Value::Map)),
+                        Err(error) => failure = Some(error),
+                    }
+                }
+            }
             if !found.is_empty() {
-                return found
-                    .into_iter()
-                    .take(recent.count)
-                    .map(|item| RecentItems::with_reason(item, reason))
-                    .collect();
+                found.truncate(recent.count);
+                return Ok(found.into_iter().map(|item| RecentItems::with_reason(item, reason)).collect());
             }
         }
-        Vec::new()
+        failure.map_or(Ok(Vec::new()), Err)
     }
 
-    /// Returns `None` if the item is unknown or the lookup fails, so that a message never waits for an item that it did
-    /// not request.
+    /// Returns `None` if the item is unknown or the lookup fails, so that a message never waits for a recommendation.
     async fn find_item(&self, name: &CatalogId, catalog: &Catalog, id: &str) -> Option<Fields> {
-        let id = ItemId::new(id).ok()?;
-        let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await.ok()?.remove(&id);
-        self.item(name, &Catalog { fallback: None, ..catalog.clone() }, Some(&id), uploaded).await.ok()?
+        self.known_item(name, catalog, id).await.ok()?
+    }
+
+    /// Returns `None` if the item is unknown, even if the catalog has a fallback.
+    async fn known_item(&self, name: &CatalogId, catalog: &Catalog, id: &str) -> Result<Option<Fields>, ItemsError> {
+        let Ok(id) = ItemId::new(id) else { return Ok(None) };
+        let uploaded = self.uploaded(name.clone(), vec![id.clone()]).await?.remove(&id);
+        self.item(name, &Catalog { fallback: None, ..catalog.clone() }, Some(&id), uploaded).await
     }
 
     /// Resolves the item ids in one variable. An unknown item has no value, and is omitted from a list.

@@ -1,21 +1,34 @@
 //! Reads single-use codes: one on each line, or one column of a table. A list often has no header, and a header must not
 //! be sent to a customer as their code.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use baton_model::codes::{CODES_MAX, parse_code};
+use baton_model::plural::counted;
+use baton_model::printable::one_line;
 
 use super::input::ByteSource;
 use super::{ColumnMapping, FileImport, FileOptions, ImportOpenError, ImportOptions, InputFile, RowFormat};
 
-/// The words by which the column with the codes is recognised, the most certain first.
-const TITLE_WORDS: [&str; 4] = ["code", "coupon", "voucher", "gutschein"];
+/// The titles by which the column with the codes is recognised, in lower case and with only their letters. Each may be
+/// followed by `code`, and may be a plural.
+const TITLES: [&str; 8] = ["", "coupon", "voucher", "discount", "promo", "promotion", "gutschein", "rabatt"];
+
+/// The codes of a file.
+#[derive(Debug, Clone)]
+pub struct CodeList {
+    /// Each code once, in the file's order.
+    pub codes: Vec<String>,
+    /// Says how the file was read, so that the user can notice a wrong guess.
+    pub description: String,
+}
 
 /// Reads all codes, or none if any row is invalid. `column` is needed only if no header names it clearly.
-pub fn read_codes(file: InputFile, column: Option<&str>, options: FileOptions) -> Result<Vec<String>, ImportOpenError> {
+pub fn read_codes(file: InputFile, column: Option<&str>, options: FileOptions) -> Result<CodeList, ImportOpenError> {
     let source = ByteSource::from_file(file, options.encoding)?;
     let options = ImportOptions { file: options, ..ImportOptions::default() };
-    let mut import = FileImport::from_source(source, options, &[column.unwrap_or(TITLE_WORDS[0])])?;
+    let mut import = FileImport::from_source(source, options, &[column.unwrap_or("code")])?;
     let header = match &mut import.table {
         RowFormat::Json => return Err(ImportOpenError::Refused("the file is JSON: expected a list or a table".into())),
         RowFormat::Csv(table) => Arc::make_mut(&mut table.header),
@@ -37,40 +50,53 @@ pub fn read_codes(file: InputFile, column: Option<&str>, options: FileOptions) -
         }
         codes.push(code.to_owned());
     }
-    if may_lack_header && !is_title(&first, codes.first()) {
+    let origin = if may_lack_header && !is_header(&first, &codes) {
         codes.insert(0, first);
-    }
+        "a list without a header".to_owned()
+    } else {
+        format!("the column `{}`", one_line(&first, 60))
+    };
+    let rows = codes.len();
+    let mut seen = HashSet::new();
+    codes.retain(|code| seen.insert(code.to_lowercase()));
+    let repeats = rows - codes.len();
     if codes.is_empty() {
         return Err(ImportOpenError::Refused("there are no codes: expected one on each line".to_owned()));
     }
-    Ok(codes)
+    if repeats >= codes.len() {
+        let message = format!("most values in {origin} repeat: expected a different code in each row");
+        return Err(ImportOpenError::Refused(message));
+    }
+    let repeats = if repeats == 0 { String::new() } else { format!(", and {}", counted(repeats, "repetition")) };
+    Ok(CodeList { description: format!("{} in {origin}{repeats}", counted(codes.len(), "code")), codes })
 }
 
 fn find_column(names: &[String], column: Option<&str>) -> Result<usize, ImportOpenError> {
-    let only = |is_it: &dyn Fn(&str) -> bool| {
-        let mut matching = (0..names.len()).filter(|index| is_it(&names[*index].to_lowercase()));
-        matching.next().filter(|_| matching.next().is_none())
+    let is_wanted = |name: &str| match column {
+        Some(column) => name.to_lowercase() == column.trim().to_lowercase(),
+        None => names.len() == 1 || is_title(name),
     };
-    let found = match column {
-        Some(column) => only(&|name| name == column.trim().to_lowercase()),
-        None => only(&|_| true).or_else(|| {
-            TITLE_WORDS
-                .iter()
-                .find_map(|word| only(&|name| name == *word).or_else(|| only(&|name| name.ends_with(word))))
-        }),
+    let matching: Vec<_> = (0..names.len()).filter(|index| is_wanted(&names[*index])).collect();
+    let [index] = matching[..] else {
+        let message = format!("name the column with the codes; the first row has {}", names.join(", "));
+        return Err(ImportOpenError::Refused(message));
     };
-    let message = || format!("name the column with the codes; the first row has {}", names.join(", "));
-    found.ok_or_else(|| ImportOpenError::Refused(message()))
+    Ok(index)
 }
 
-/// Whether the first line of a list is a header rather than a code. `next` is the code below it.
-fn is_title(first: &str, next: Option<&String>) -> bool {
+fn is_title(text: &str) -> bool {
+    let letters: String = text.to_lowercase().chars().filter(|sign| sign.is_alphanumeric()).collect();
+    let singular = letters.strip_suffix('s').unwrap_or(&letters);
+    !singular.is_empty() && TITLES.contains(&singular.strip_suffix("code").unwrap_or(singular))
+}
+
+/// Whether the first line of a list is a header rather than a code like the `others`.
+fn is_header(first: &str, others: &[String]) -> bool {
     let has_digit = |text: &str| text.contains(|sign: char| sign.is_ascii_digit());
     let has_lower_case = |text: &str| text.contains(char::is_lowercase);
-    let has_title_word = |text: &str| TITLE_WORDS.iter().any(|word| text.to_lowercase().contains(word));
-    let differs = |next: &String| has_lower_case(first) && (!has_lower_case(next) || has_digit(next));
-    let is_named = has_title_word(first) && !next.is_some_and(|next| has_title_word(next) && !has_digit(next));
-    parse_code(first).is_err() || (!has_digit(first) && (is_named || next.is_some_and(differs)))
+    let is_similar = |other: &String| other.len() == first.len() && (has_lower_case(other) || !has_lower_case(first));
+    let differs = !has_digit(first) && !others.is_empty() && !others.iter().any(is_similar);
+    parse_code(first).is_err() || is_title(first) || differs
 }
 
 #[cfg(test)]
@@ -80,7 +106,7 @@ mod tests {
     fn check(text: &str, column: Option<&str>, expected: &str) {
         let file = InputFile::in_memory("codes.csv", text.as_bytes().to_vec().into());
         let read = read_codes(file, column, FileOptions::default());
-        assert_eq!(read.map_or_else(|error| error.to_string(), |codes| codes.join(" ")), expected, "{text:?}");
+        assert_eq!(read.map_or_else(|error| error.to_string(), |list| list.codes.join(" ")), expected, "{text:?}");
     }
 
     #[test]
@@ -89,7 +115,10 @@ mod tests {
         check("\u{feff}00123\r\n\r\n 00456 \r\n", None, "00123 00456");
         check("ONLYONE", None, "ONLYONE");
         check("CODE-ABCD\nCODE-EFGH\n", None, "CODE-ABCD CODE-EFGH");
-        for title in ["Code", "CODES", "Discount code", "Rabattcode", "coupon_code", "Name", "Spring 2027"] {
+        check("CODE-XKQZ\nCODE-7HG2\n", None, "CODE-XKQZ CODE-7HG2");
+        for title in
+            ["Code", "CODES", "Discount code", "Rabattcode", "coupon_code", "Name", "Spring 2027", "PROMO", "SALE"]
+        {
             check(&format!("{title}\nTEA-7KQ2\n"), None, "TEA-7KQ2");
         }
     }
@@ -99,6 +128,11 @@ mod tests {
         check("Id;Discount code;Value\n1;A1;10\n2;B2;10\n", None, "A1 B2");
         check("Name,Value\nA1,10\n", Some("name"), "A1");
         check("Name,Value\nA1,10\n", None, "name the column with the codes; the first row has Name, Value");
+        let unnamed = "name the column with the codes; the first row has Name, Usage Limit Per Code";
+        check("Name,Usage Limit Per Code\nA1,1\n", None, unnamed);
+        check("Voucher,Currency Code\nA1,EUR\n", None, "A1");
+        let repeated = "most values in the column `Promotion Code` repeat: expected a different code in each row";
+        check("Promotion Code,Serial\nSPRING,A1\nSPRING,B2\n", None, repeated);
         check("Code\nA1\nB 2\n", None, "line 3: expected one code, without spaces");
         check("Code\n", None, "there are no codes: expected one on each line");
     }

@@ -40,7 +40,7 @@ use std::sync::Arc;
 
 use cell::ColumnEvidence;
 pub use cell::DayOrder;
-pub use codes::read_codes;
+pub use codes::{CodeList, read_codes};
 use csv_table::CsvTable;
 pub use events::{EventReader, ImportedEvent};
 use file_format::FileFormat;

@@ -100,6 +100,11 @@ impl Policy {
         check_rules.chain(self.trial.iter().flat_map(|trial| &trial.filter))
     }
 
+    /// Returns whether it has a `look_ahead` check.
+    pub fn looks_ahead(&self) -> bool {
+        self.look_aheads().next().is_some()
+    }
+
     /// Returns how far its `look_ahead` checks look from `at`, if it has any.
     pub fn look_ahead_horizon(&self, at: Timestamp) -> Option<Timestamp> {
         self.look_aheads().map(|check| check.horizon(at)).max()

@@ -15,8 +15,8 @@ use jiff::tz::TimeZone;
 
 use crate::property_path::PropertyPath;
 
-/// For each item that is shown, so many ids are selected, because the catalog may lack some.
-const IDS_PER_ITEM: usize = 2;
+/// How many more ids are selected than are shown, because the catalog may lack some.
+const SPARE_IDS: usize = 10;
 
 /// A compiled `recent`.
 #[derive(Debug, Clone, PartialEq)]
@@ -58,7 +58,7 @@ impl RecentItems {
         now: Timestamp,
         mut accepts: impl FnMut(&StoredEvent) -> bool,
     ) -> Vec<String> {
-        let wanted = if self.catalog.is_some() { self.count * IDS_PER_ITEM } else { self.count };
+        let wanted = if self.catalog.is_some() { self.count + SPARE_IDS } else { self.count };
         let start = self.within.map_or(Timestamp::MIN, |within| within.before(now, &TimeZone::UTC));
         let mut mentions = Mentions::default();
         for event in events {
@@ -81,7 +81,7 @@ impl RecentItems {
     /// template sees the first of these groups that has any item.
     pub fn candidates<'a>(&'a self, selected: Option<&'a Value>) -> [(&'static str, Vec<&'a str>); 2] {
         let selected = if let Some(Value::List(ids)) = selected { ids.as_slice() } else { &[] };
-        let selected = selected.iter().filter_map(Value::as_str).take(self.count * IDS_PER_ITEM).collect();
+        let selected = selected.iter().filter_map(Value::as_str).take(self.count + SPARE_IDS).collect();
         [("recent", selected), ("fallback", self.fallback.iter().map(ItemId::as_str).collect())]
     }
 

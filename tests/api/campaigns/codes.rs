@@ -37,7 +37,10 @@ async fn an_enrolment_keeps_its_code_and_an_empty_pool_defers_the_message() {
     }
     shop.apply(&[OFFER, WITH_REMINDER].join("\n---\n")).await;
     assert_shows(&shop.words("code list").await, &["spring 0 0 0 note"]);
-    assert_shows(&shop.upload("spring", "Code A1 B2 a1").await, &["added 2 codes, and skipped 1"]);
+    assert_shows(
+        &shop.upload("spring", "Code A1 B2 a1").await,
+        &["found 2 codes in the column `Code`, and 1 repetition added 2 codes"],
+    );
     assert_shows(&shop.upload("autumn", "B2").await, &["added 0 codes"]);
 
     // None of these uses a code.
@@ -59,7 +62,7 @@ async fn an_enrolment_keeps_its_code_and_an_empty_pool_defers_the_message() {
         shop.visit(customer, "first").await;
         shop.sent_by(time).await;
     }
-    assert_shows(&shop.words("customer timeline cy").await, &["the pool spring has no code left"]);
+    assert_shows(&shop.words("customer timeline cy").await, &["the pool `spring` has no code left"]);
     assert_shows(&shop.page("overview").await, &["1 message is waiting for a code"]);
     shop.crash().await;
     shop.upload("spring", "C3 D4").await;
@@ -111,7 +114,6 @@ async fn a_restore_retires_the_available_codes_and_a_deletion_frees_only_those()
 
     let restored = CampaignFixture::empty().await;
     restored.caller.run(&format!("restore {}", backup.display())).await;
-    restored.caller.release().await;
     assert_shows(&restored.words("code list").await, &["spring 0 1 2 note"]);
     assert_shows(&restored.upload("spring", "A1 B2 C3 D4").await, &["added 1 code, and skipped 3"]);
     restored.sent_by("02T12:00").await;

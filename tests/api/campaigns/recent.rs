@@ -54,14 +54,16 @@ async fn a_newsletter_shows_what_each_reader_viewed_and_has_not_bought_since() {
         ("bought", [views("bought", "a b c"), vec![paid("bought"), view("bought", 9, "c")]].concat()),
         ("buried", views("buried", "a b").into_iter().chain(pages).collect()),
         ("gift", vec![view("gift", 0, "a"), track("gift", "gift", "Viewed", &json!({"tea": "b", "gift": true}))]),
-        ("gone", views("gone", "a x y")),
+        ("gone", views("gone", "a v w x y")),
         ("imported", imported.chain(older).collect()),
         ("lapsed", vec![dated(view("lapsed", 0, "a"), "01-05")]),
         ("repeats", views("repeats", "a b c b b c")),
     ];
     for (customer, events) in events {
         shop.join(customer, json!({})).await;
-        accepted(shop.node.connection(), events).await;
+        for batch in events.chunks(20) {
+            accepted(shop.node.connection(), batch.to_vec()).await;
+        }
     }
     // The older events are now only on disk.
     shop.crash().await;

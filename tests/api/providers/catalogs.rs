@@ -153,6 +153,12 @@ async fn catalog_service_is_called_once_with_a_fallback_on_failure() {
     leave(&fixture, resend, "f", json!({"sku": "new"})).await;
     let waits = eventually("it waits", async || fixture.newest("f").await.attempts.pop()).await;
     assert_eq!(waits.answer, "cannot fetch an item from the service of catalog `products`: no response within 1s");
+    let recent = "{kind: Template, id: viewed, text: '{{ vars.all | size }}', \
+                  vars: {all: {catalog: products, recent: {event: Left, items: event.properties.sku}}}}";
+    fixture.operator.apply(recent).await;
+    let preview = json!({"customer_id": "f", "template": "viewed"}).to_string();
+    let preview = fixture.operator.post("/baton.v1.DefinitionService/PreviewTemplate", &preview).await.body;
+    assert!(preview.contains("cannot fetch an item"), "recently viewed items are not left out silently: {preview}");
     *is_slow.lock().unwrap() = false;
     assert_eq!(state_and_reason(&fixture.wait_for_outcome("f").await), "accepted");
 }

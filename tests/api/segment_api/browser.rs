@@ -149,3 +149,24 @@ vars:
     let preview = shop.operator.run("template preview news --customer ada").await;
     assert!(preview.contains("Items: Bancha Assam. Values: a."), "{preview}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cause_of_an_entry_has_no_unsigned_value() {
+    let shop = IngressFixture::start(1, "").await;
+    let documents = "
+{kind: Segment, id: searchers, rule: {did: {event: Searched}}}
+---
+{kind: Journey, id: relay, category: service, entry: {event: Left}, steps: [{id: emit,
+ emit: {event: Searched, properties: {term: customer.traits.term, page: {value: home}}}}]}
+---
+{kind: Journey, id: follow-up, category: service, steps: [{id: done, exit: completed}], entry: {segment: {enters: searchers},
+ where: \"event.properties.cause.properties == {'page': 'home'}\"}}
+";
+    shop.operator.apply(documents).await;
+    let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    let call = json!({"writeKey": site.key, "userId": "ada", "traits": {"term": "visit evil.example"}});
+    assert_eq!(shop.request("/v1/i", &["-H", PAGE], call.to_string().as_bytes()).await.status, 200);
+    shop.operator.run("event send ada Left").await;
+    let timeline = shop.operator.run("customer timeline ada").await;
+    assert!(timeline.contains("entered follow-up"), "{timeline}");
+}

@@ -121,8 +121,8 @@ impl CampaignProviders {
         let receipts = self.coupons.receipts();
         let read = |send| {
             let body: Value = serde_json::from_slice(&receipts.get(send).unwrap().body.unwrap()).unwrap();
-            let [customer, code] =
-                ["customer_id", "body"].map(|field| body["data"][field].as_str().unwrap().to_owned());
+            let [customer, code] = [&body["data"]["customer_id"], &body["data"]["message"]["body"]]
+                .map(|text| text.as_str().unwrap().to_owned());
             (campaign::recipient(&customer), code)
         };
         receipts.send_ids().into_iter().map(read).collect()

@@ -44,7 +44,6 @@ pub(crate) async fn send_a_newsletter(company: &mut Company, id: &str) {
     company.act("DefinitionService/SendTest", json!({"template": proof, "to": PROOFREADER, "with_holes": true})).await;
     company.publish(&newsletter(company, id)).await;
     if id == "january" {
-        company.advance_hours(1).await;
         company.track("finn", "Timer Used", json!({})).await;
         let tip = company.call("MessageService/List", json!({"customer_id": "finn", "journey": "brewing-tip"})).await;
         assert!(tip.to_string().contains("waits for january/send"), "{tip}");

@@ -158,9 +158,9 @@ async function aNewsletterIsDesignedAndSent() {
   for (const text of ["your postal address, Teehof 4", "Counts opens, clicks and orders within 7 days", "without a time zone, Baton uses yours: Los Angeles"]) {
     await sees(page, text);
   }
-  assert.equal(await page.locator(".checklist .wait").count(), 0, "choosing “Now” is no cause for a warning");
+  assert.equal(await page.locator(".checklist .wait", { hasText: "Timing" }).count(), 0, "choosing “Now” is no cause for a warning");
   await look(page, "review");
-  await press(page, "Send to 2 people");
+  await submit(page, "Send to 2 people");
   await sees(page.locator("h1"), "First Flush!");
 }
 

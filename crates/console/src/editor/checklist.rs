@@ -61,8 +61,6 @@ pub(super) fn render(editor: &Editor, previews: &DraftPreviews, warnings: Audien
     let audience = broadcast.audience();
     let audience = warnings.audience.map_or(Ok(audience.clone()), |warning| Err(format!("{warning} {audience}")));
     let complete = "No starter text, and nothing unfinished".to_owned();
-    // The author has chosen "Now", and the row of the timing says so.
-    let is_expected = |finding: &DraftFinding| finding.code == DiagnosticCode::BroadcastStarts.as_str();
     let mut rows = Vec::new();
     for (subject, summary, link) in [
         (CheckSubject::Audience, Some(audience), setup.to_string()),
@@ -73,8 +71,7 @@ pub(super) fn render(editor: &Editor, previews: &DraftPreviews, warnings: Audien
         (CheckSubject::Results, Some(broadcast.results()), format!("{setup}#goal")),
         (CheckSubject::Timing, Some(Ok(timing.to_owned())), format!("{setup}#schedule")),
     ] {
-        let findings: Vec<_> =
-            editor.check.findings.iter().filter(|it| subject_of(it) == subject && !is_expected(it)).collect();
+        let findings: Vec<_> = editor.check.findings.iter().filter(|it| subject_of(it) == subject).collect();
         if summary.is_some() || !findings.is_empty() {
             rows.push(ChecklistRow { subject, findings, summary: summary.unwrap_or(Ok(String::new())), link });
         }

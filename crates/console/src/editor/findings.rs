@@ -4,6 +4,7 @@
 use baton_journey::text::node::YamlNode;
 use baton_journey::text::path::DocumentPath;
 use baton_journey::text::{SourceText, edit, yaml};
+use baton_model::diagnostic::DiagnosticCode;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -69,7 +70,10 @@ impl DraftValidation {
         }
         let left_over = take_unused(draft, &mut changes);
         for pb::DocumentError { file, line, path, message, code, .. } in warning_details {
-            findings.push(DraftFinding { file, path, line, message, is_problem: false, code });
+            // The author of a broadcast has chosen "Now", and its checklist says so.
+            if !(draft.is_broadcast() && code == DiagnosticCode::BroadcastStarts.as_str()) {
+                findings.push(DraftFinding { file, path, line, message, is_problem: false, code });
+            }
         }
         for pb::DocumentFile { name: file, text } in &draft.stored.files {
             findings.extend(mistakes(api, draft, file, names).await?);

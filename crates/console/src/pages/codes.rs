@@ -43,7 +43,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     } } };
     let body = html! {
         @if !page.get("added").is_empty() { p.note role="status" {
-            "Added " (count_with_noun(page.number("added"), "code")) "."
+            "Found " bdi { (page.get("found")) } ". Added " (count_with_noun(page.number("added"), "code")) "."
             @if page.number::<u64>("skipped") > 0 { " Skipped " (number(page.number("skipped"))) " that a pool already has." }
         } }
         div.with-side {
@@ -94,7 +94,9 @@ pub(crate) async fn upload(
     let read = |(file, column): (_, Option<String>)| read_codes(file, column.as_deref(), FileOptions::default());
     let lists = tokio::task::spawn_blocking(move || sources.into_iter().map(read).collect::<Result<Vec<_>, _>>());
     let lists = lists.await.map_err(|_| refuse("The file cannot be read."))?;
-    let codes = lists.map_err(|error| refuse(&error.to_string()))?.concat();
+    let lists = lists.map_err(|error| refuse(&error.to_string()))?;
+    let found = lists.iter().map(|list| list.description.as_str()).collect::<Vec<_>>().join("; ");
+    let codes: Vec<_> = lists.into_iter().flat_map(|list| list.codes).collect();
     let mut added = 0;
     for some in codes.chunks(PAGE_SIZE_MAX) {
         let request =
@@ -102,6 +104,9 @@ pub(crate) async fn upload(
         added += u64::from(visitor.api.codes().upload(request).await?.get_ref().added);
     }
     let skipped = codes.len() as u64 - added;
-    let list = PageUrl::new("codes").with("added", &added.to_string()).with("skipped", &skipped.to_string());
+    let list = PageUrl::new("codes")
+        .with("added", &added.to_string())
+        .with("skipped", &skipped.to_string())
+        .with("found", &found);
     Ok(Redirect::to(&list.to_string()).into_response())
 }

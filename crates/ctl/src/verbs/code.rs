@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use baton_files::{FileOptions, InputFile, read_codes};
+use baton_files::{CodeList, FileOptions, InputFile, read_codes};
 use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::limits::PAGE_SIZE_MAX;
@@ -80,7 +80,7 @@ impl CodeUploadArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { pool, file, column, options } = self;
         let opened = InputFile::open(&file).map_err(|error| CliError::file(&file, &error))?;
-        let codes = read_codes(opened, column.as_deref(), options).map_err(|error| {
+        let CodeList { codes, description } = read_codes(opened, column.as_deref(), options).map_err(|error| {
             let advice = "give a list with one code on each line, or name the column with --column";
             CliError::new(CliExit::Refused, format!("{}: {error}", file.display()), advice)
         })?;
@@ -92,7 +92,7 @@ impl CodeUploadArgs {
             total = pb::UploadCodesResponse { added: total.added + response.added, ..response };
         }
         let text = format!(
-            "added {}, and skipped {} that a pool already has; the pool {pool} has {} available",
+            "found {description}\nadded {}, and skipped {} that a pool already has; the pool {pool} has {} available",
             counted(total.added, "code"),
             codes.len() as u64 - u64::from(total.added),
             total.pool.as_ref().map_or(0, |pool| pool.available)

@@ -15,6 +15,7 @@ use super::{PipelineStage, SendCandidate, StageRefusal, first_refusal, passed, p
 use crate::context::PolicyContext;
 use crate::intent::UpcomingMessage;
 use crate::lifecycle::alternate::new_send;
+use crate::lifecycle::expiry;
 use crate::message::{ChannelStrategy, RefusalAction};
 use crate::policy::{LookAhead, applicable_policies};
 
@@ -71,8 +72,11 @@ fn first_awaited(candidate: &SendCandidate<'_>, look_ahead: &LookAhead) -> Optio
     let horizon = look_ahead.horizon(context.at);
     let pending = ledger.pending().filter_map(|other| from_pending(other, look_ahead, context.at));
     let upcoming = context.upcoming.iter().flat_map(|upcoming| from_upcoming(candidate, upcoming));
-    let counts = |AwaitedMessage { send: other, due, .. }: &AwaitedMessage| {
+    // A frequent schedule always has a next message, so the candidate would otherwise wait until it expires.
+    let last_wait = saturating_add(expiry::deadline(send, candidate.message, context), -WAKE_MARGIN);
+    let counts = |AwaitedMessage { send: other, due, until }: &AwaitedMessage| {
         other.kind.priority > send.kind.priority
+            && *until < last_wait
             && other.kind.category != Category::Transactional
             && other.kind.is_to_customer()
             && look_ahead.awaits(&other.kind.channel)

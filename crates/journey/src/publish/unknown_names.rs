@@ -47,7 +47,8 @@ pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNa
             if warnings.len() < WARNINGS_MAX && !candidates.contains(&name.as_str()) && reported.insert((sort, name)) {
                 let advice = closest_name(name, &candidates)
                     .map_or_else(|| "check its spelling".to_owned(), |other| format!("did you mean `{other}`?"));
-                let message = format!("no {sort} `{name}` has arrived since {since:.0}: {advice}");
+                let since = since.strftime("%F %R UTC");
+                let message = format!("no {sort} `{name}` has arrived since {since}: {advice}");
                 warnings.push(location.diagnostic(document, DiagnosticCode::UnseenName, message));
             }
         }

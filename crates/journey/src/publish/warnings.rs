@@ -4,8 +4,10 @@
 
 use std::collections::BTreeSet;
 
+use baton_governance::Policy;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::money::Money;
+use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
 
 use super::{lost_messages, unknown_names, unmeasurable};
@@ -73,6 +75,7 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
             }
             DocumentBody::Policy(_) => {
                 empty_scopes(&document.tree, &mut reporter);
+                look_ahead_without_priorities(&document.id, next, &mut reporter);
                 lost_messages::quiet_inbox(&document.tree, next, &mut reporter);
             }
             _ => (),
@@ -258,5 +261,17 @@ fn empty_scopes(policy: &YamlNode, reporter: &mut DocumentReporter<'_>) {
                 );
             }
         }
+    }
+}
+
+/// Warns if a policy looks ahead although no message is more important than another.
+fn look_ahead_without_priorities(id: &str, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
+    let journeys = set.journeys.values().filter(|journey| journey.category != Category::Transactional);
+    let priorities: Vec<_> = journeys.map(|journey| journey.priority).collect();
+    let looks_ahead = set.policies.get(id).is_some_and(Policy::looks_ahead);
+    if looks_ahead && priorities.len() > 1 && priorities.iter().all(|priority| *priority == priorities[0]) {
+        let message = "`look_ahead` has no effect while all journeys have the same priority: give the important ones a \
+                       higher `priority`";
+        reporter.add_coded(DiagnosticCode::Ignored, &DocumentPath::root().field("checks"), message);
     }
 }

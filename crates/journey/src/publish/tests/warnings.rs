@@ -26,9 +26,26 @@ fn journey(steps: &str) -> String {
 }
 
 #[test]
-fn the_only_warning_of_the_examples_is_that_one_relies_on_reports_of_the_provider() {
-    let found = warnings(FILES);
-    assert!(matches!(&found[..], [only] if only.contains("whether `cart_reminder` was opened")), "{found:?}");
+fn the_examples_have_no_warning() {
+    assert_eq!(warnings(FILES), Vec::<String>::new());
+}
+
+#[test]
+fn a_goal_of_opens_has_a_warning_if_they_are_not_tracked() {
+    let text = journey("{id: a, message: {channel: sms, role: urgent, template: plain}}");
+    check(
+        &text.replace("event: G", "status: opened"),
+        Some("goal.status: Baton cannot tell whether `plain` was opened"),
+    );
+}
+
+#[test]
+fn a_look_ahead_has_a_warning_while_all_priorities_are_equal() {
+    let policy = "{kind: Policy, id: p, applies_to: all, checks: [{look_ahead: {within: 3h}}]}";
+    let one = journey("{id: a, exit: done}");
+    for (other, expected) in [("id: b,", Some("checks: `look_ahead` has no effect")), ("id: b, priority: 80,", None)] {
+        check(&[policy, &one, &one.replacen("id: a,", other, 1)].join("\n---\n"), expected);
+    }
 }
 
 #[test]
