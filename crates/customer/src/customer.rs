@@ -112,8 +112,8 @@ impl Customer {
         self.log.dedup_index.iter()
     }
 
-    /// Returns the range of input numbers that covers the events which are only on disk, as far as the last decision has
-    /// needed them. It is empty if there are none.
+    /// Returns the range of input numbers that covers the events which are only on disk, as far as the last decision
+    /// has needed them. It is empty if there are none.
     pub fn events_on_disk(&self) -> Range<u64> {
         self.log.on_disk()
     }

@@ -112,8 +112,8 @@ impl CatalogItems {
         Ok(items)
     }
 
-    /// Returns the items of the `selected` ids, or else those of the fallback. A failed lookup makes the message wait only
-    /// if there is nothing to show.
+    /// Returns the items of the `selected` ids, or else those of the fallback. A failed lookup makes the message wait
+    /// only if there is nothing to show.
     async fn recent(
         &self,
         documents: &Definitions,

@@ -1,5 +1,5 @@
-//! Reads single-use codes: one on each line, or one column of a table. A list often has no header, and a header must not
-//! be sent to a customer as their code.
+//! Reads single-use codes: one on each line, or one column of a table. A list often has no header, and a header must
+//! not be sent to a customer as their code.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -33,8 +33,8 @@ pub trait UnsubscribeLinks: Send + Sync {
         address: Option<&CanonicalAddress>,
     ) -> Option<String>;
 
-    /// Returns the URL of a survey, a confirmation form or the browser view for `send`, which goes to `address`. Returns
-    /// `None` if the page is not configured.
+    /// Returns the URL of a survey, a confirmation form or the browser view for `send`, which goes to `address`.
+    /// Returns `None` if the page is not configured.
     fn form_link(
         &self,
         customer: &CustomerId,

@@ -112,7 +112,8 @@ pub struct DidDocument {
     /// Only counts events from the first time on and before the second.
     #[serde(default)]
     pub between: Option<[DateOrInstant; 2]>,
-    /// In a segment's rule, a name for the number of events. A journey that the segment starts reads it as `context.NAME`.
+    /// In a segment's rule, a name for the number of events. A journey that the segment starts reads it as
+    /// `context.NAME`.
     #[serde(rename = "as", default)]
     pub name: Option<String>,
 }

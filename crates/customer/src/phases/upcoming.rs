@@ -66,8 +66,8 @@ fn end_of_wait(enrolment: &Enrolment, journey: &Journey) -> Option<(StepTarget, 
 }
 
 impl JourneyRun<'_> {
-    /// Adds the message of the step that is reached at `due`. Every variant of a split counts, and a random delay counts
-    /// with its shortest time. The customer's own variant and time are known when they get there.
+    /// Adds the message of the step that is reached at `due`. Every variant of a split counts, and a random delay
+    /// counts with its shortest time. The customer's own variant and time are known when they get there.
     fn add_messages(&self, target: StepTarget, due: Timestamp, steps_left: usize, found: &mut Vec<UpcomingMessage>) {
         let StepTarget::Step(index) = target else { return };
         let Some(step) = self.journey.step(index) else { return };

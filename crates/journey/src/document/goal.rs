@@ -33,7 +33,8 @@ pub struct GoalDocument {
     /// The id of the only message step whose status counts. Requires `status`. By default all steps count.
     #[serde(default)]
     pub message: Option<StepId>,
-    /// Whether an open counts only if a person made it, and not a scanner or a privacy proxy. Requires `status: opened`.
+    /// Whether an open counts only if a person made it, and not a scanner or a privacy proxy. Requires
+    /// `status: opened`.
     #[serde(default)]
     pub ignore_machines: bool,
     /// How long after entry the goal counts, even if the enrolment has ended. By default it only counts while the

@@ -198,7 +198,8 @@ fn paragraph(text: &str) -> String {
     if text.trim().is_empty() { String::new() } else { format!("{}\n\n", text.trim()) }
 }
 
-/// Returns the MJML and the plain text of a cart: a row for each item in the event's list, or else for the event itself.
+/// Returns the MJML and the plain text of a cart: a row for each item in the event's list, or else for the event
+/// itself.
 fn cart(block: &CartBlock) -> (String, String) {
     let list = format!("cart['{}']", block.items);
     let rows = |pattern| {

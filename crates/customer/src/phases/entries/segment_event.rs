@@ -33,9 +33,9 @@ pub(crate) fn for_change(turn: &mut Turn<'_>, change: &SegmentChange) -> Event {
     emit::segment_changed(change.entered, properties, turn.state.head.next_input)
 }
 
-/// Returns an event as a property, without the properties that were computed from unsigned data. A guest's event is left
-/// out, because the customer's messages must not show it. So is one that is too deeply nested, which a chain of segments
-/// and emitted events could otherwise make undecodable.
+/// Returns an event as a property, without the properties that were computed from unsigned data. A guest's event is
+/// left out, because the customer's messages must not show it. So is one that is too deeply nested, which a chain of
+/// segments and emitted events could otherwise make undecodable.
 fn cause(turn: &Turn<'_>, event: &StoredEvent) -> Option<Value> {
     let mut fields = event_fields(event);
     fields.retain(|name, _| ["name", "timestamp", "properties"].contains(&name.as_str()));
