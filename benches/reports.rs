@@ -37,6 +37,9 @@ const DOMAINS: [&str; 6] = ["gmail.com", "outlook.com", "yahoo.com", "icloud.com
 /// The recipients of each small broadcast. They are enough to reach nearly every shard.
 const FEW: usize = 50;
 
+/// A customer can be in only so many journeys at a time.
+const BROADCASTS_AT_ONCE: usize = 50;
+
 /// Each page, with a text that shows that it is complete.
 const PAGES: [(&str, &str); 4] = [
     ("overview", "All campaigns"),
@@ -79,9 +82,12 @@ async fn main() -> anyhow::Result<()> {
     create_customers(&caller.client(), options.customers).await?;
 
     let small: Vec<_> = (0..options.broadcasts).map(|number| broadcast(&format!("small-{number}"), "few")).collect();
-    caller.apply(&small.join("\n---\n")).await;
-    let small_emails = options.broadcasts * FEW.min(options.customers);
-    wait_for_emails(&caller.client(), small_emails).await?;
+    let mut small_emails = 0;
+    for some in small.chunks(BROADCASTS_AT_ONCE) {
+        caller.apply(&some.join("\n---\n")).await;
+        small_emails += some.len() * FEW.min(options.customers);
+        wait_for_emails(&caller.client(), small_emails).await?;
+    }
     caller.apply(&broadcast("all", "subscribers")).await;
     wait_for_emails(&caller.client(), small_emails + options.customers).await?;
 
