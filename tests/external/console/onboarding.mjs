@@ -265,6 +265,18 @@ async function aListForSmsFollowsItsOwnColumn() {
   await sees(page, "2 will be subscribed");
   await press(page, "Create a list for SMS");
   await sees(page, "1 will be subscribed");
+  await page.getByLabel("They consented to").selectOption("marketing");
+  await eventually(async () => (await page.getByLabel("They consented to").inputValue()) === "sms");
+  assert.equal(await page.getByLabel("Subscribe them to").inputValue(), "sms");
+}
+
+async function aTestOfSubjectsIgnoresMachines() {
+  const page = await open();
+  await page.goto(`${root}/new?kind=Broadcast`);
+  await create(page, "Subjects");
+  await command(page, "Count an event, or nothing");
+  await command(page, "Add an A/B test");
+  await sees(page, "Opens by scanners and privacy proxies do not count.");
 }
 
 async function settingsAndTranslationsHaveForms() {
@@ -302,4 +314,5 @@ async function settingsAndTranslationsHaveForms() {
 await run([
   theListAndTheBrandAreSetUp, aSpreadsheetIsImported, aNewsletterIsDesignedAndSent, aReaderOrdersAndTheRevenueIsReported,
   aVisitorSignsUpAndIsWelcomed, anOfferHasACodeAndWhatWasViewed, settingsAndTranslationsHaveForms, aListForSmsFollowsItsOwnColumn,
+  aTestOfSubjectsIgnoresMachines,
 ]);

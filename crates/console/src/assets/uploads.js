@@ -92,8 +92,11 @@ function importContacts(form) {
     try {
       const fresh = parse(await upload(form.elements.file, form.action, body, { signal, onText })).getElementById("checked");
       const isSameFile = fresh.querySelector("[name=fingerprint]")?.value === body.get("fingerprint");
+      // The node can change these two, and the import must use what the check has used.
+      const list = [...fresh.querySelectorAll("select[name=topic], select[name=purpose]")].map(({ name, value }) => [name, value]);
       if (isSameFile) morph(checked, fresh, () => true);
       else checked.replaceChildren(...fresh.childNodes);
+      for (const [name, value] of list) form.elements[name].value = value;
     } catch (error) {
       if (signal.aborted) return;
       const note = Object.assign(document.createElement("p"), { className: "note bad", role: "alert", textContent: error.message });

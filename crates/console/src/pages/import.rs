@@ -120,10 +120,10 @@ async fn process(
     let mut choices = choices.clone();
     if choices.get("do") == "add-sms-list" {
         defaults::publish_sms_list(visitor).await?;
-        choices = choices.with("topic", SMS).with("purpose", SMS);
+        choices = choices.with("topic", SMS);
     }
-    let choices = &choices;
     let documents = visitor.api.documents("").await?;
+    let choices = &with_purpose_of_topic(choices, &documents);
     let dry_run = choices.get("do") != "import";
     let side = if !import.has_addresses() {
         view::prompt("Choose the column that has the email addresses or the phone numbers.")
@@ -140,6 +140,16 @@ async fn process(
         }
     };
     Ok(view::choices(&import, choices, &fingerprint, &documents, &side))
+}
+
+/// Keeps the topic and the purpose of the list for SMS together, because consent to one channel does not cover another.
+fn with_purpose_of_topic(choices: PageUrl, documents: &[pb::Definition]) -> PageUrl {
+    let has_sms_purpose = documents.iter().any(|document| document.kind == "Purpose" && document.id == SMS);
+    match (choices.get("topic"), choices.get("purpose")) {
+        (SMS, _) if has_sms_purpose => choices.with("purpose", SMS),
+        (topic, SMS) if !topic.is_empty() => choices.with("purpose", ""),
+        _ => choices,
+    }
 }
 
 fn settings(form: &PageUrl, choices: &PageUrl) -> Result<ContactSettings, String> {
