@@ -65,7 +65,10 @@ impl CodeService {
         self.0.check_disk()?;
         let system = &self.0.system;
         let mut writer = system.writer().await.map_err(ClusterError::unavailable)?;
+        let mut forgotten_pools = Vec::new();
         while let Some(deleted) = pool_to_forget(self.pools().await?, &id, new_codes.len() as u64)? {
+            forgotten_pools.push(deleted.record.id.to_string());
+            forgotten_pools.dedup();
             let writes =
                 system.read(move |records| deleted.forget(records)).await.map_err(ClusterError::unavailable)?;
             writer.write(writes, writer.version()).await.map_err(ClusterError::unavailable)?;
@@ -79,7 +82,8 @@ impl CodeService {
         let (added, pool, writes) = upload.await.map_err(ClusterError::unavailable)?;
         writer.write(writes, writer.version()).await.map_err(ClusterError::unavailable)?;
         let templates = self.users().remove(&pool.record.id).unwrap_or_default();
-        Ok(pb::UploadCodesResponse { pool: Some(to_pb(&pool, templates)), added: added.try_into().unwrap_or(u32::MAX) })
+        let added = added.try_into().unwrap_or(u32::MAX);
+        Ok(pb::UploadCodesResponse { pool: Some(to_pb(&pool, templates)), added, forgotten_pools })
     }
 
     async fn list_here(&self, request: pb::ListPoolsRequest) -> Result<pb::ListPoolsResponse, RpcError> {

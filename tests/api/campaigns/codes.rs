@@ -154,3 +154,14 @@ async fn a_code_cannot_go_to_a_second_person_and_bad_uploads_are_refused() {
     }
     assert!(!shop.words("code list").await.contains("spring"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upload_names_the_deleted_pool_that_it_forgets() {
+    let shop = CampaignFixture::start().await;
+    for pool in 0..1_000 {
+        let request = json!({"pool": format!("week-{pool}"), "codes": [format!("C{pool}")]}).to_string();
+        assert_eq!(shop.caller.post("/baton.v1.CodeService/Upload", &request).await.status, 200);
+    }
+    shop.caller.run("code delete week-7").await;
+    assert_shows(&shop.upload("spring", "A1").await, &["added 1 code", "do not upload their codes again: week-7"]);
+}

@@ -45,6 +45,9 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         @if !page.get("added").is_empty() { p.note role="status" {
             "Found " bdi { (page.get("found")) } ". Added " (count_with_noun(page.number("added"), "code")) "."
             @if page.number::<u64>("skipped") > 0 { " Skipped " (number(page.number("skipped"))) " that a pool already has." }
+            @if !page.get("forgotten").is_empty() {
+                " Baton forgot these deleted pools to make room, so do not upload their codes again: " bdi { (page.get("forgotten")) } "."
+            }
         } }
         div.with-side {
             section #pools.sheet {
@@ -98,15 +101,20 @@ pub(crate) async fn upload(
     let found = lists.iter().map(|list| list.description.as_str()).collect::<Vec<_>>().join("; ");
     let codes: Vec<_> = lists.into_iter().flat_map(|list| list.codes).collect();
     let mut added = 0;
+    let mut forgotten = Vec::new();
     for some in codes.chunks(PAGE_SIZE_MAX) {
         let request =
             pb::UploadCodesRequest { workspace: 0, pool: form.get("pool").trim().to_owned(), codes: some.to_vec() };
-        added += u64::from(visitor.api.codes().upload(request).await?.get_ref().added);
+        let response = visitor.api.codes().upload(request).await?.into_inner();
+        added += u64::from(response.added);
+        forgotten.extend(response.forgotten_pools);
     }
+    forgotten.dedup();
     let skipped = codes.len() as u64 - added;
     let list = PageUrl::new("codes")
         .with("added", &added.to_string())
         .with("skipped", &skipped.to_string())
+        .with("forgotten", &forgotten.join(", "))
         .with("found", &found);
     Ok(Redirect::to(&list.to_string()).into_response())
 }

@@ -89,14 +89,21 @@ impl CodeUploadArgs {
             let request = pb::UploadCodesRequest { workspace: 0, pool: pool.clone(), codes: some.to_vec() };
             let response =
                 connection.client().ask(request, async |node, request| node.codes().upload(request).await).await?;
-            total = pb::UploadCodesResponse { added: total.added + response.added, ..response };
+            total.pool = response.pool;
+            total.added += response.added;
+            total.forgotten_pools.extend(response.forgotten_pools);
         }
-        let text = format!(
+        total.forgotten_pools.dedup();
+        let mut text = format!(
             "found {description}\nadded {}, and skipped {} that a pool already has; the pool {pool} has {} available",
             counted(total.added, "code"),
             codes.len() as u64 - u64::from(total.added),
             total.pool.as_ref().map_or(0, |pool| pool.available)
         );
+        if !total.forgotten_pools.is_empty() {
+            let pools = total.forgotten_pools.join(", ");
+            text += &format!("\nforgot these deleted pools to make room, so do not upload their codes again: {pools}");
+        }
         Ok(CommandOutput::new(json::from_pb(&total), text))
     }
 }
