@@ -146,6 +146,15 @@ tests:
         eval_time: 25h
         exp_samples: [{labels: '{alertname="BatonCertificateEnds"}', value: 1}]
 
+  - name: a service whose key has expired
+    interval: 1m
+    input_series:
+      - {series: 'baton_access_refusals_total{instance="a", reason="expired_key"}', values: "0+3x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="BatonKeyExpired"}', value: 1}]
+
   - name: an account without credit, unrecognised provider responses, and a channel with too many bounces
     interval: 1m
     input_series:

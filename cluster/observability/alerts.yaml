@@ -294,6 +294,13 @@ groups:
         annotations:
           summary: "The background job {{ $labels.name }} has panicked or keeps failing"
           read: "docs/operations/cluster.md#background-jobs"
+      - alert: BatonKeyExpired
+        expr: sum by (job, cluster) (rate(baton_access_refusals_total{reason="expired_key"}[5m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Calls are refused because their API key has expired"
+          read: "docs/operations/security.md#limits"
       - alert: BatonCertificateEnds
         expr: (baton_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
         labels: {severity: warning}

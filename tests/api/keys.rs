@@ -127,6 +127,9 @@ async fn node_is_unready_while_its_certificate_is_expired() {
     cluster.wait_until_ready(WAIT_MAX).await.unwrap();
     let health = admin.run("cluster health").await;
     assert!(health.contains("renew it"), "a certificate that expires soon is only a warning: {health}");
+    fs::write(cluster.directory().join("certs/node-1.key"), "not a key").unwrap();
+    let warns = async || admin.run("cluster health").await.contains("would not start again").then_some(());
+    eventually("health says that the renewal has failed", warns).await;
 }
 
 #[tokio::test]

@@ -163,3 +163,20 @@ async fn a_call_that_is_refused_says_why_and_is_counted() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_fails_if_its_response_is_too_large_for_its_output() {
+    let node = NodeProcess::start().await;
+    let service = format!("http://{}", node.http());
+    let sections = format!("[delivery.providers.crm]\ntype = 'call'\nhosts = ['{service}']\n");
+    let caller = NodeProcess::start_with(&(sections + "[delivery.channels.call]\nproviders = ['crm']\n")).await;
+    let step = format!("{{id: ask, call: {{url: '{service}/metrics', method: GET, timeout: 1h, output: crm}}}}");
+    let journey = "kind: Journey\nid: asks\ncategory: transactional\nentry: {event: Asked}";
+    apply(&caller, &format!("{journey}\nsteps: [{step}]\n")).await;
+    accepted(caller.connection(), vec![track("ada", "asked", "Asked", &json!({}))]).await;
+    eventually("the timeline says why", async || {
+        let timeline = caller.command(&["customer", "timeline", "ada"]).await;
+        String::from_utf8_lossy(&timeline.stdout).contains("too large for `output`").then_some(())
+    })
+    .await;
+}

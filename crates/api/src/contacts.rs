@@ -114,6 +114,7 @@ impl ContactService {
                     contact,
                     parsed,
                     holders: AddressHolders::default(),
+                    subscriber: None,
                     result: pb::ContactResult::default(),
                 }),
                 Err(error) => results[index] = skipped(error.to_string()),
@@ -133,12 +134,7 @@ impl ContactService {
         let effects = self.0.list.import(opt_outs, &request.name, request.dry_run).await.map_err(ClusterError::from)?;
 
         self.match_customers(&mut matches, &request, deadline).boxed().await?;
-        let open: Vec<_> = matches.iter_mut().filter(|one| one.result.problem.is_empty()).collect();
-        let contacts = open.iter().map(|one| one.contact.clone()).collect();
-        let (updated, mut followed) = self.update_everywhere(contacts, request.clone(), deadline).await?;
-        for (one, result) in open.into_iter().zip(updated) {
-            one.result = result;
-        }
+        let mut followed = self.update_customers(&mut matches, &request, deadline).boxed().await?;
         followed += self.update_other_holders(&mut matches, &request, deadline).boxed().await?;
         for ContactMatch { index, result, .. } in matches {
             results[index] = result;

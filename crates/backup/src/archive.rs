@@ -31,7 +31,7 @@ pub use self::plan::RestorePlan;
 pub use self::round::{
     ArchiveBase, ArchiveLog, ArchiveRound, ArchiveSchedule, ArchivedGroup, ArchivedPosition, RoundReport,
 };
-pub use self::rows::{LogPiece, PIECE_BYTES};
+pub use self::rows::{LogPiece, PIECE_BYTES, only_suppression_list};
 use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";
@@ -136,7 +136,7 @@ impl ClusterArchive {
     }
 
     /// The newest intact manifest, or the default if there is none.
-    pub(crate) async fn newest_round(&self) -> Result<ArchiveRound, BackupError> {
+    pub async fn newest_round(&self) -> Result<ArchiveRound, BackupError> {
         for number in (1..=self.newest_number().await?).rev().take(DAMAGED_ROUNDS_MAX) {
             if let Ok(round) = self.round(number).await {
                 return Ok(round);

@@ -55,13 +55,10 @@ pub use self::group::LIST_GROUP;
 pub use self::migration::statement_from_opt_out;
 pub use self::notices::CustomerNotice;
 pub use self::screening::ScreeningRefusal;
-pub use baton_model::suppression::{BY_LINK, BY_PAGE};
+pub use baton_model::suppression::{BY_ERASURE, BY_LINK, BY_PAGE};
 
 /// The capacity of each queue of writes, lookups and notices. Callers wait while it is full.
 const QUEUED_MAX: usize = 1_024;
-
-/// The author of entries that are restored from an erased customer's tombstone.
-pub const BY_ERASURE: &str = "erasure";
 
 /// This node's handle to the suppression list.
 pub struct SuppressionList {

@@ -6,7 +6,7 @@
 
 pub(crate) mod arm_timers;
 mod attribution;
-mod digest_items;
+pub(crate) mod digest_items;
 pub(crate) mod enrolments;
 pub(crate) mod entries;
 pub(crate) mod event_order;

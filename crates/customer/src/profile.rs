@@ -24,6 +24,7 @@ use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::{ALL_TOPICS, Profile, StatedFact};
 use baton_model::reason::ReasonCode;
 use baton_model::small_map::SmallMap;
+use baton_model::tags::TagChanges;
 use baton_model::value::{EncodedFields, Value};
 use jiff::{SignedDuration, Timestamp};
 
@@ -72,6 +73,11 @@ pub(crate) fn after_event(
     let keeps_group = group::is_protected(profile, event, format);
     if !is_group_event {
         next.update_traits(event.traits.iter().filter(|(name, _)| !keeps_group || *name != GROUP_TRAIT), stated_at);
+        if format >= DataFormat::CONTACT_EDITS
+            && let Some(changes) = TagChanges::from_context(&event.context).filter(|it| !it.remove.is_empty())
+        {
+            parts::note_removed_tags(&mut next, &changes, stated_at);
+        }
         // Without a timestamp, an event keeps its place in the order of arrival.
         if format >= DataFormat::FAN_OUTS && event.client_timestamp.is_some() && !group::is_untrusted(event) {
             for name in [GROUP_TRAIT, LISTS_TRAIT].into_iter().filter(|name| event.traits.contains_key(*name)) {
@@ -82,7 +88,10 @@ pub(crate) fn after_event(
     } else if !keeps_group {
         group::join(&mut next, event, stated_at, format);
     }
-    if let Some(statement) = statement {
+    if let Some(mut statement) = statement {
+        if format >= DataFormat::EVENT_ORDER && !is_backfill(event) {
+            keep_order_of_arrival(profile, &mut statement);
+        }
         if let Some(consent) = consent::confirmed_with(&statement, &event.properties) {
             next.record(consent);
         }
@@ -105,6 +114,24 @@ pub(crate) fn after_event(
     }
     note_zone_change(profile, &mut next, times.received_at);
     Ok((next != *profile).then_some(next))
+}
+
+/// Lets an opt-out with a timestamp override an opt-in without one that arrived before it. Such an opt-in has the time
+/// of its arrival, although it may have waited in the same queue as the opt-out.
+fn keep_order_of_arrival(profile: &Profile, statement: &mut PreferenceStatement) {
+    /// A longer wait is unlikely, so the opt-in is then taken to be the newer act.
+    const QUEUE_DELAY_MAX: SignedDuration = SignedDuration::from_hours(24);
+    if statement.value.is_opt_out()
+        && let Some(arrived_at) = profile.live_opt_in_against(&statement.value)
+        && arrived_at.duration_since(statement.at) <= QUEUE_DELAY_MAX
+    {
+        statement.at = statement.at.max(arrived_at);
+    }
+}
+
+/// Whether an event is imported or marked as historical.
+pub(crate) fn is_backfill(event: &Event) -> bool {
+    event.historical || event.context.contains(IMPORTED)
 }
 
 /// Replaces the customer's profile, updates the records of changed addresses, and notes which facts have changed.
@@ -155,7 +182,7 @@ pub(crate) fn is_undated_import(event: &Event, at: Timestamp) -> bool {
     const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
     let is_ahead =
         |written: &str| written.parse().is_ok_and(|stated: Timestamp| stated.duration_since(at) > CLOCK_SKEW_MAX);
-    (event.historical || event.context.contains(IMPORTED)) && event.client_timestamp.as_deref().is_none_or(is_ahead)
+    is_backfill(event) && event.client_timestamp.as_deref().is_none_or(is_ahead)
 }
 
 /// Whether a changed profile is within its limit. An opt-out may have taken it beyond that, which must not block other

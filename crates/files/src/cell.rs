@@ -105,9 +105,11 @@ impl CellType {
             },
             Self::Time(order) => instant(&parse_time(text)?, order, column),
             Self::Date(order) => {
-                let time = parse_time(text)?;
+                let completed = date::with_leap_year(text);
+                let time = parse_time(completed.as_deref().unwrap_or(text))?;
                 let date = with_day_order(order, column, |order| time.date(order, column.zone));
-                date.map(|date| date.to_string().into()).map_err(|error| time_error_message(&error, "date", column))
+                let date = date.map_err(|error| time_error_message(&error, "date", column))?;
+                Ok(if completed.is_some() { date.strftime("--%m-%d").to_string() } else { date.to_string() }.into())
             }
         }
     }

@@ -206,7 +206,10 @@ impl CustomerPreferences {
         loop {
             let known = self.customer(target, end).await?;
             let mut in_effect = self.effective_statements(target, &known).await?;
-            let missing = self.missing_statements(target, change, &known, &in_effect);
+            let mut missing = self.missing_statements(target, change, &known, &in_effect);
+            if self.is_for_former_address(target, &known) {
+                missing.retain(|(_, value)| *value == Subscription::Unsubscribed);
+            }
             if target.address.is_none() || matches!(change, PreferenceChange::Choose(_)) {
                 self.write_to_list(self.address(target, &known), target, change, &missing, known.id.is_none()).await?;
                 self.write_channel_choices(target, &known, &missing).await?;

@@ -76,8 +76,8 @@ pub struct Archiver {
     base_slots: Semaphore,
     /// The newest base that this node has written of each group, with the name of its archive.
     bases: Mutex<BTreeMap<u32, (String, ArchiveBase)>>,
-    /// The names of the predecessors that still existed when this node last looked.
-    predecessors: Mutex<Vec<String>>,
+    /// The predecessors that still existed when this node last looked.
+    predecessors: Mutex<BTreeMap<String, predecessors::PredecessorState>>,
 }
 
 impl Archiver {

@@ -9,7 +9,9 @@ use baton_model::budget::Budget;
 use baton_model::form_link::FormLink;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
-use baton_model::text_id::{ChannelId, EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
+use baton_model::text_id::{
+    ChannelId, EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId,
+};
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_rules::{DateOrInstant, Expression, Rule};
 use jiff::Timestamp;
@@ -89,6 +91,9 @@ impl Journey {
     /// Where an enrolment starts.
     pub const FIRST_STEP: StepIndex = StepIndex(0);
 
+    /// The `entry.key` of a journey that allows `MessageService/Send`.
+    pub const DIRECT_KEY: &str = "event.properties.idempotency_key";
+
     /// Returns the extra fields of the template variable `message` for a step: `why`, `confirm_url`, the survey's
     /// `question` and `answers`, and `view_url` if the message `has_view`. `link` returns the public URL of a page, if
     /// there is one.
@@ -115,10 +120,21 @@ impl Journey {
     /// Whether each event gets an enrolment of its own, although the entry has no key. Such an enrolment lasts only
     /// until its messages are sent, so refusing a second event in that time would lose receipts at random.
     pub fn runs_for_each_event(&self) -> bool {
-        self.category == Category::Transactional
-            && self.entry.is_keyless_event()
-            && self.reentry.is_default
-            && !self.steps.iter().any(|step| step.kind.is_wait())
+        self.category == Category::Transactional && self.is_plain_notice()
+    }
+
+    /// Whether it answers an event without waiting, and its author has not said what a second event should do.
+    pub fn is_plain_notice(&self) -> bool {
+        self.entry.is_keyless_event() && self.reentry.is_default && !self.steps.iter().any(|step| step.kind.is_wait())
+    }
+
+    /// The template that `MessageService/Send` may send through this journey.
+    pub fn direct_template(&self) -> Option<&TemplateId> {
+        let StepKind::Message(message) = &self.step(Self::FIRST_STEP)?.kind else { return None };
+        let allows_the_call = self.category == Category::Transactional
+            && matches!(self.entry.on, EntryTrigger::Started(_))
+            && self.entry.key.as_ref().is_some_and(|key| key.source().trim() == Self::DIRECT_KEY);
+        allows_the_call.then_some(&message.template)
     }
 
     /// The events that its exits look for.

@@ -225,6 +225,8 @@ impl DataFormat {
     pub const CARTS_AND_BROWSER_VIEWS: Self = Self(10);
     /// Contacts can be added and edited one at a time, an event can add and remove tags, and a search has more filters.
     pub const CONTACT_EDITS: Self = Self(10);
+    /// A `call` step fails if a parameter is `null`, or if its `output` cannot be stored.
+    pub const CHECKED_CALLS: Self = Self(10);
 }
 
 impl fmt::Display for DataFormat {

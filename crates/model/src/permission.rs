@@ -131,7 +131,9 @@ impl CustomerRecipient<'_> {
     /// confirmed theirs.
     pub fn subscribed_at(self, topic: Option<&TopicId>, kind: ChannelKind) -> Option<Timestamp> {
         let statement = self.profile.opt_in(topic, kind)?;
-        let is_identified = !self.id.is_visitor() || statement.confirmed_on().is_some();
+        let owns_address = !self.id.is_visitor()
+            && (kind != ChannelKind::Email || self.profile.identity != IdentityStatus::Unverified);
+        let is_identified = owns_address || statement.confirmed_on().is_some();
         (is_identified && statement.authority.proves_recipient_action()).then_some(statement.at)
     }
 }
@@ -148,7 +150,7 @@ fn check_bounces(profile: &Profile, channel: &Channel) -> CheckResult {
 }
 
 /// Whether the customer is a stranger who has sent us a message. The defaults of topics are not meant for them.
-fn has_only_written(profile: &Profile) -> bool {
+pub fn has_only_written(profile: &Profile) -> bool {
     profile.identity == IdentityStatus::Sender
         && profile.consents.values().all(|statement| statement.value != Consent::Granted)
         && profile.subscriptions.values().all(|statement| statement.value != Subscription::Subscribed)

@@ -120,8 +120,6 @@ reason_codes! {
     Unsubscribed = "unsubscribed",
     /// A `suppress_while` condition, such as an open ticket, is true, or a `require_before` condition is not met yet.
     SuppressWhile = "suppress_while",
-    /// A message of higher priority is about to go out.
-    LookAhead = "look_ahead",
     /// Too close to another message: `min_gap` or `spacing`.
     MinGap = "min_gap",
     /// The customer reacts more often at another hour.
@@ -134,8 +132,6 @@ reason_codes! {
     Outranked = "outranked",
     /// The journey's budget does not cover the message.
     Budget = "budget",
-    /// The message needs a single-use code, and its pool has none left.
-    NoCode = "no_code",
     /// The customer is being merged with another, whose consent and earlier messages count too.
     Merging = "merging",
     /// A policy depends on a segment that has no membership until the model of its score is trained.
@@ -163,8 +159,6 @@ reason_codes! {
     MinInterval = "min_interval",
     /// `reentry.max_concurrent` enrolments of this journey are live.
     MaxConcurrent = "max_concurrent",
-    /// The received message that triggers the journey may be an autoresponder's.
-    MailLoop = "mail_loop",
     /// The customer is in the hold-out, the journey's control group.
     Holdout = "holdout",
     /// The customer is in another journey of an `exclusive_group`.
@@ -229,6 +223,12 @@ reason_codes! {
     InvalidEvent = "invalid_event",
     /// An internal error. The detail names the dead letter, which is the record of the failed input.
     Internal = "internal",
+    /// A message of higher priority is about to go out.
+    LookAhead = "look_ahead",
+    /// The message needs a single-use code, and its pool has none left.
+    NoCode = "no_code",
+    /// The received message that triggers the journey may be an autoresponder's.
+    MailLoop = "mail_loop",
 }
 
 #[cfg(test)]

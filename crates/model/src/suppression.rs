@@ -33,6 +33,9 @@ pub const BY_LINK: &str = "unsubscribe link";
 /// The `source` of a statement that was made on the preference page.
 pub const BY_PAGE: &str = "preference page";
 
+/// The author of entries that are restored from an erased customer's tombstone.
+pub const BY_ERASURE: &str = "erasure";
+
 /// The source of an opt-out that a provisional customer has got from another customer.
 pub const BY_OTHER_ID: &str = "another id with this address";
 

@@ -2,6 +2,7 @@
 //!
 //! Maps are sorted, so that equal values are printed, hashed and stored identically on every machine.
 
+mod decimal;
 mod encoded;
 mod json;
 mod kind;
@@ -13,6 +14,7 @@ use serde::ser::{Serialize, Serializer};
 use crate::redaction::Masked;
 use crate::small_map::SmallMap;
 
+pub use decimal::decimal_sum;
 pub use encoded::{EncodedFields, FieldsEncoder};
 pub use json::{encoded_bytes_min, read_json};
 pub use kind::ValueKind;

@@ -65,6 +65,8 @@ pub struct CertificateChain {
 struct LoadedTls {
     pem_files: [PemFile; 3],
     own: CertificateChain,
+    /// When the last of the CAs expires that can vouch for `own`.
+    ca_expiry: Option<UnixTime>,
     verifier: Arc<dyn ClientCertVerifier>,
     grpc: Arc<ServerConfig>,
     http: Arc<ServerConfig>,
@@ -92,18 +94,10 @@ impl NodeCertificates {
         Ok(true)
     }
 
-    /// Returns when the node's certificate, or an intermediate one that it depends on, expires.
+    /// Returns when the node's certificate, an intermediate one that it depends on, or its CA expires.
     pub fn expiry(&self) -> Option<Timestamp> {
         let loaded = self.loaded();
-        let CertificateChain { leaf, intermediates } = &loaded.own;
-        // rustls reveals an expiry only in the error for an expired certificate. A certificate is still valid in its
-        // last second, so an error at that time names one that expires earlier.
-        let expiry_before = |at: &UnixTime| match loaded.verifier.verify_client_cert(leaf, intermediates, *at) {
-            Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => Some(not_after),
-            _ => None,
-        };
-        let of_leaf = expiry_before(&UnixTime::since_unix_epoch(FAR_FUTURE));
-        instant(std::iter::successors(of_leaf, expiry_before).take(1 + intermediates.len()).last()?)
+        instant(loaded.own.expiry(&*loaded.verifier).into_iter().chain(loaded.ca_expiry).min()?)
     }
 
     /// Returns why other nodes would now reject this node's certificate, if they would.
@@ -188,7 +182,8 @@ impl LoadedTls {
         client.alpn_protocols = vec![b"h2".to_vec()];
         // A resumed session would not present its certificate again.
         client.resumption = Resumption::disabled();
-        Ok(Self { pem_files: from, own, verifier, grpc, http, peer, client: Arc::new(client) })
+        let ca_expiry = authority.certificates()?.into_iter().filter_map(|ca| own.expiry_of_signer(ca)).max();
+        Ok(Self { pem_files: from, own, ca_expiry, verifier, grpc, http, peer, client: Arc::new(client) })
     }
 
     fn verify(&self, chain: &CertificateChain, ahead: Duration) -> Result<(), Error> {
@@ -209,6 +204,28 @@ impl CertificateChain {
         let name = ServerName::try_from(host_of(address));
         let leaf = ParsedCertificate::try_from(&self.leaf);
         name.is_ok_and(|name| leaf.is_ok_and(|leaf| verify_server_name(&leaf, &name).is_ok()))
+    }
+
+    /// Returns when the first of its certificates expires.
+    fn expiry(&self, verifier: &dyn ClientCertVerifier) -> Option<UnixTime> {
+        // rustls reveals an expiry only in the error for an expired certificate. A certificate is still valid in its
+        // last second, so an error at that time names one that expires earlier.
+        let expiry_before = |at: &UnixTime| match verifier.verify_client_cert(&self.leaf, &self.intermediates, *at) {
+            Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => Some(not_after),
+            _ => None,
+        };
+        let of_leaf = expiry_before(&UnixTime::since_unix_epoch(FAR_FUTURE));
+        std::iter::successors(of_leaf, expiry_before).take(1 + self.intermediates.len()).last()
+    }
+
+    /// Returns when a CA expires, if it has signed this chain. rustls ignores that date, but other clients do not.
+    fn expiry_of_signer(&self, ca: CertificateDer<'static>) -> Option<UnixTime> {
+        let mut roots = RootCertStore::empty();
+        roots.add(ca.clone()).ok()?;
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider())).build().ok()?;
+        verifier.verify_client_cert(&self.leaf, &self.intermediates, UnixTime::now()).ok()?;
+        Self { leaf: ca, intermediates: Vec::new() }.expiry(&*verifier)
     }
 
     fn verify_for_host(&self, host: &str, roots: &Arc<RootCertStore>) -> Result<(), Error> {

@@ -143,13 +143,14 @@ fn a_chain_expires_with_its_first_certificate_to_do_so() {
         params
     };
     let new_key = || KeyPair::generate().unwrap();
-    for (node_year, intermediate_year) in [(2100, 2101), (2101, 2100)] {
-        let root = CertifiedIssuer::self_signed(certificate("root", 2200), new_key()).unwrap();
+    for (node_year, intermediate_year, root_year) in [(2100, 2101, 2200), (2101, 2100, 2200), (2101, 2101, 2100)] {
+        let root = CertifiedIssuer::self_signed(certificate("root", root_year), new_key()).unwrap();
         let middle = CertifiedIssuer::signed_by(certificate("middle", intermediate_year), new_key(), &root).unwrap();
         let key = new_key();
         let leaf = certificate("node", node_year).signed_by(&key, &middle).unwrap();
         let own = IssuedCertificate { certificate: leaf.pem() + &middle.pem(), key: key.serialize_pem() };
-        assert_eq!(node(&own, &root.pem()).expiry(), "2100-01-01T00:00:00Z".parse().ok());
+        let unused = CertifiedIssuer::self_signed(certificate("unused", 2050), new_key()).unwrap();
+        assert_eq!(node(&own, &(unused.pem() + &root.pem())).expiry(), "2100-01-01T00:00:00Z".parse().ok());
     }
 }
 

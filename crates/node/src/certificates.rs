@@ -52,6 +52,7 @@ pub(crate) async fn watch_certificates(
             }
             Ok(false) | Err(_) => {}
         }
+        readiness.set_renewal_fault(read.as_ref().err().filter(|_| has_failed).map(ToString::to_string));
         has_failed = read.is_err();
     }
 }

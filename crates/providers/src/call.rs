@@ -155,7 +155,7 @@ impl Provider for CallProvider {
                     if is_retryable(status, request) {
                         return retry_later(status, &headers, &body.unwrap_or_default(), delivery.attempted_at);
                     }
-                    ProviderOutcome::Responded { status, body: body.map_or(Value::Null, |body| parse_body(&body)) }
+                    ProviderOutcome::Responded { status, body: body.map(|body| parse_body(&body)) }
                 }
                 Err(error) => match ForbiddenAddressError::find_in(&error) {
                     Some(forbidden) => ProviderOutcome::FailedPermanently { reason: self.refuse(forbidden) },

@@ -46,6 +46,10 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     let leaderless = cluster.shards.iter().filter(|shard| shard.leader == 0).map(|shard| shard.id.to_string());
     let leaderless: Vec<String> = leaderless.collect();
     if !leaderless.is_empty() {
+        if cluster.controller == 0 && 2 * cluster.nodes.iter().filter(|node| node.ready).count() < cluster.nodes.len() {
+            let text = "the node that responded may be cut off from the others, so ask another with `--endpoint` too";
+            findings.extend((cluster.nodes.len() > 2).then(|| finding(text.to_owned())));
+        }
         findings.push(finding(match &leaderless[..] {
             [shard] => format!("shard {shard} has no leader, so its customers are not being processed"),
             all => format!("shards {} have no leader, so their customers are not being processed", all.join(", ")),
@@ -140,11 +144,13 @@ fn node_messages(cluster: &admin::Cluster, messages: fn(&admin::Node) -> &Vec<St
     cluster.nodes.iter().flat_map(move |node| messages(node).iter().map(move |text| named(node.id, text)))
 }
 
-/// Reports each failing provider once, with its latest response at any node.
+/// Reports each failing provider once, with its latest response at any node. A node without shards to lead sends
+/// nothing, and so cannot learn that the provider works again.
 fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
     let mut by_name = BTreeMap::<&str, Vec<(u64, &admin::FailingProvider)>>::new();
     for node in &cluster.nodes {
-        for failing in &node.failing_providers {
+        let leads = cluster.shards.iter().any(|shard| shard.leader == node.id);
+        for failing in node.failing_providers.iter().filter(|failing| leads || failing.waiting > 0) {
             by_name.entry(&failing.provider).or_default().push((node.id, failing));
         }
     }
@@ -154,6 +160,12 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
         let newest = failing.iter().max_by_key(|(_, failing)| second(failing.answer_time));
         let response = newest.map_or("", |(_, failing)| &failing.answer);
         let nodes: Vec<String> = failing.iter().map(|(node, _)| node.to_string()).collect();
+        let advice = match &nodes[..] {
+            [node] if cluster.nodes.len() > 1 => {
+                format!(". If other nodes can reach it, run `baton cluster maintenance {node}`")
+            }
+            _ => String::new(),
+        };
         let nodes = match nodes.len() {
             _ if cluster.nodes.len() == 1 => String::new(),
             1 => format!(" on node {}", nodes[0]),
@@ -162,7 +174,10 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
         let waiting: u64 = failing.iter().map(|(_, failing)| failing.waiting).sum();
         let when = format_time(since);
         let waiting = counted(waiting, "message");
-        Finding { text: format!("provider {provider}: {response} (since {when}{nodes}; {waiting} waiting)"), since }
+        Finding {
+            text: format!("provider {provider}: {response} (since {when}{nodes}; {waiting} waiting){advice}"),
+            since,
+        }
     };
     by_name.into_iter().map(line).collect()
 }
@@ -210,6 +225,13 @@ mod tests {
     }
 
     #[test]
+    fn a_node_without_a_majority_says_that_its_view_may_be_wrong() {
+        let nodes = (1..=3).map(|id| admin::Node { id, ..Default::default() }).collect();
+        let cluster = admin::Cluster { nodes, shards: vec![admin::Shard::default()], ..Default::default() };
+        assert!(texts(findings(&cluster))[0].contains("may be cut off"));
+    }
+
+    #[test]
     fn failing_provider_is_reported_once_for_all_nodes() {
         let at = |seconds| Some(google::Timestamp { seconds, nanos: 0 });
         let failing = |response: &str, since, last, waiting| admin::FailingProvider {
@@ -232,6 +254,14 @@ mod tests {
             (
                 vec![node(1, std::slice::from_ref(&refused))],
                 Some("connection refused (since 1970-01-01T00:01:00Z; 2 messages waiting)"),
+            ),
+            (vec![node(1, &[failing("connection refused", 60, 70, 0)])], None),
+            (
+                vec![node(1, std::slice::from_ref(&refused)), node(2, &[])],
+                Some(
+                    "connection refused (since 1970-01-01T00:01:00Z on node 1; 2 messages waiting). If other nodes can \
+                     reach it, run `baton cluster maintenance 1`",
+                ),
             ),
             (
                 vec![node(1, &[refused]), node(2, &[]), node(3, &[login])],

@@ -157,10 +157,13 @@ fn measured_kinds(row: &pb::Figures, setup: CampaignSetup) -> Vec<RateKind> {
 }
 
 fn rate(kind: RateKind, row: &pb::Figures, has_delivery_reports: bool) -> pb::Rate {
-    let arrived = if has_delivery_reports { row.delivered } else { not_bounced(row) };
+    // Opens still arrive while delivery reports are missing, which would inflate every rate.
+    let are_reports_complete = has_delivery_reports && 10 * row.delivered >= 9 * not_bounced(row);
+    let arrived = if are_reports_complete { row.delivered } else { not_bounced(row) };
     let credit = row.last_touch.unwrap_or_default();
     let (count, base) = match kind {
-        RateKind::Delivered | RateKind::NotBounced => (arrived, attempted(row)),
+        RateKind::Delivered => (row.delivered, attempted(row)),
+        RateKind::NotBounced => (not_bounced(row), attempted(row)),
         RateKind::Bounced => (row.bounced, attempted(row)),
         RateKind::Opened => (row.opened, arrived),
         RateKind::OpenedByPeople => (row.opened_by_people, arrived),
@@ -178,7 +181,10 @@ fn rate(kind: RateKind, row: &pb::Figures, has_delivery_reports: bool) -> pb::Ra
 
 /// The messages that could have bounced. A provider that rejects an address at once has not sent the message.
 fn attempted(row: &pb::Figures) -> u64 {
-    (row.sent + still_not_sent(row, "address_rejected")).max(row.bounced)
+    // A rejected address stays a bounce after its message is retried, but `still_not_sent` then omits it.
+    let unreachable = row.not_sent.iter().find(|count| count.name == "unreachable").map_or(0, |count| count.count);
+    let rejected = unreachable.saturating_sub(still_not_sent(row, "unreachable"));
+    (row.sent + rejected.max(still_not_sent(row, "address_rejected"))).max(row.bounced)
 }
 
 fn not_bounced(row: &pb::Figures) -> u64 {

@@ -258,6 +258,14 @@ async fn a_copy_of_the_cluster_begins_its_own_archive() {
     assert_ne!(operator(&copy).until_archived().await, archive);
     assert_eq!(operator(&node).until_archived().await, archive);
     assert_eq!(run(&node, &["backup", "verify", &archive]).await.0, 0);
+
+    let health = async || operator(&copy).try_run("cluster health").await;
+    let names_the_archive =
+        async || health().await.ok().filter(|text| text.contains("later data that this cluster lacks"));
+    eventually("health says what the copy lacks", names_the_archive).await;
+    visit(&node, "ada", 2).await;
+    let is_unhealthy = async || health().await.err().filter(|text| text.contains("stop one of the two"));
+    eventually("health says that both clusters run", is_unhealthy).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

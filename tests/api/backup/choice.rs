@@ -26,6 +26,12 @@ async fn backups_of_the_target_neither_hide_nor_displace_the_real_one() {
     let (code, restored) = run(&target, &["restore", all]).await;
     assert_eq!((code, &restored["place"]), (0, &real["place"]));
     assert_eq!(run(&target, &["customer", "get", "ada"]).await.0, 0);
+
+    let whole = back_up(&target, &backups, &["--supplement"]).await;
+    assert!(
+        backup_path(&whole).join("manifest.json").exists()
+            && !backup_path(&whole).starts_with(backup_path(&unfinished))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -53,3 +53,21 @@ async fn services_and_apps_keep_their_keys() {
     assert_eq!(page.curl(&format!("{public}/v1/identify"), &["--json", &call.to_string()]).await.status, 200);
     assert!(admin.run("customer find ada@example.com").await.contains("ada"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest() {
+    let (old, old_admin) = start_secured(SETTINGS).await;
+    old_admin.apply("{kind: Channel, id: bell, type: inbox}").await;
+    old_admin.with_key("create leaked --role admin").await;
+    let backup = format!("backup {} -o json", old.directory().join("backups").display());
+    let older: Value = old_admin.run(&backup).await.parse().unwrap();
+    old_admin.run("key revoke leaked").await;
+    old_admin.run("suppression add ada@example.org").await;
+    old_admin.run(&backup).await;
+
+    let (_new, admin) = start_secured(SETTINGS).await;
+    let restore = format!("restore {} --keys -o json", older["place"].as_str().unwrap());
+    let restored: Value = admin.run(&restore).await.parse().unwrap();
+    assert_eq!(restored["keys"], json!({"admin": "admin-restored"}));
+    assert!(admin.run("suppression list").await.contains("ada@example.org"));
+}

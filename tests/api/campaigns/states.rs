@@ -80,7 +80,7 @@ async fn a_cancelled_broadcast_restarts_only_on_purpose_and_reaches_the_rest_onc
         shop.crash().await;
         assert_ne!(message(&shop.apply(&sale("now")).await, "broadcast_cancelled"), "");
         assert_eq!(shop.sent_by("09T13:00").await, ["ken Old"], "{cancel}");
-        expect_progress(&shop, "cancelled 1 0 0").await;
+        expect_progress(&shop, "cancelled 1 0 2").await;
 
         if let Some(at) = new_time {
             shop.apply(&sale(at)).await;
@@ -147,4 +147,24 @@ async fn a_correction_reads_its_own_catalog_items() {
     shop.sent_by("02T10:00").await;
     shop.apply(&template("black")).await;
     assert_eq!(shop.sent_by("02T13:00").await, ["ada Assam", "bob Assam", "ken Sencha"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resumed_broadcast_counts_each_customer_once_and_credits_no_bounce() {
+    let shop = shop().await;
+    let goal = "entry: {schedule: {at: now}}, goal: {event: Bought, within: 7d, value: event.properties.total}";
+    shop.apply(&journey("sale", goal)).await;
+    shop.sent_by("02T10:00").await;
+    shop.caller.run("broadcast cancel sale").await;
+    expect_progress(&shop, "cancelled 1 0 2").await;
+    shop.caller.run("broadcast resume sale").await;
+    assert_eq!(shop.sent_by("03T13:00").await.len(), 3);
+    let to_ken = shop.json("message list --customer ken").await["messages"][0]["id"].take();
+    shop.caller.run(&format!("message report ken {} bounced", to_ken.as_str().unwrap())).await;
+    for customer in ["ada", "ken"] {
+        shop.caller.run(&format!("event send {customer} Bought --property total=10")).await;
+    }
+    let figures = shop.json("broadcast report sale").await["figures"].take();
+    let shown = json!([figures["goals"], figures["last_touch"]["value"].as_f64(), figures["still_not_sent"]]);
+    assert_eq!(shown, json!([2, 10.0, null]));
 }

@@ -112,4 +112,8 @@ async fn a_later_import_keeps_ids_types_and_tags() {
     let expected = json!({"email": "new@x.org", "points": "7", "joined": "04/25/2021", "spent": 85.5,
         "born": "1985-11-30", "tags": ["vip", "webinar", "older"]});
     assert_eq!(shop.traits("7002").await, expected);
+
+    shop.caller.run("customer edit 7002 --remove-tag older").await;
+    shop.import("Email,Status,Tags,Updated At\nnew@x.org,active,older,2020-01-01", "--add-tags").await;
+    assert_eq!(shop.traits("7002").await["tags"], json!(["vip", "webinar"]));
 }

@@ -219,3 +219,33 @@ async fn a_contact_form_speaks_for_its_visitor_and_a_copy_for_nobody() {
     );
     assert_eq!(relay.unmatched().await, json!({"own_sender": 2}));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_erased_person_who_writes_is_not_imported_again() {
+    let relay = RelayFixture::with_webhook().await;
+    let caller = &relay.fixture.operator;
+    let contacts = [json!({"email": "ada@example.org", "subscribed": true})];
+    let request = json!({"contacts": contacts, "topics": ["offers"], "name": "list.csv", "by": "sam"}).to_string();
+    let import = async || caller.post("/baton.v1.ContactService/Import", &request).await.body;
+    assert!(import().await.contains("CONTACT_CHANGE_CREATED"));
+    caller.run("customer erase ada@example.org --reason asked").await;
+    relay.receive("ada@example.org", "", "Thanks").await;
+    assert!(import().await.contains("a customer with this address was erased"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reply_to_the_sign_up_forms_email_outlasts_the_pending_sign_up() {
+    let relay = RelayFixture::with_webhook().await;
+    let caller = &relay.fixture.operator;
+    let form = "{kind: Template, id: ask, subject: Confirm, text: '{{ message.confirm_url }}'}\n---\n\
+        {kind: Journey, id: form, category: transactional, entry: {api: true}, steps: [{id: ask, message: \
+        {channel: email, template: ask, confirm: {purpose: ads, topic: offers, form: true}}}]}";
+    caller.apply(form).await;
+    let url = format!("http://{}/sign-up/offers", public_address(relay.fixture.cluster.node(1).log()));
+    assert_eq!(curl(&[&url, "--data", "email=ada@example.org"], b"").await.status, 200);
+    let listed = caller.post("/baton.v1.MessageService/List", r#"{"journey": "form"}"#).await.json();
+    let email = relay.email(listed["messages"][0]["id"].as_str().unwrap()).await.replace("\r\n ", " ");
+    let id = email.lines().find_map(|line| line.strip_prefix("Message-ID:")).unwrap().trim();
+    relay.receive("ada@example.org", &format!("In-Reply-To: {id}"), "Monthly").await;
+    assert_eq!(thread(caller, "ada@example.org").await["entries"][0]["text"], "Monthly");
+}

@@ -65,6 +65,11 @@ async fn every_receipt_is_sent_and_nothing_blocks_a_login_code() {
     shop.join("ada").await;
     shop.join("ben").await;
     shop.operator.run("cluster kill-switch --everything --reason waiting").await;
+    let notice = "{kind: Journey, id: notice, category: service, entry: {event: Closed},
+        steps: [{id: send, message: {channel: email, template: note}}]}";
+    shop.operator.apply(notice).await;
+    shop.join("dan").await;
+    assert_eq!(shop.ingest(many("dan", "Closed", 2, 0)).await, ["not_started"], "the first notice is pending");
     assert_eq!(shop.ingest(many("ada", "Assigned", 102, 0)).await, ["not_started"; 2]);
     assert_eq!(shop.ingest(many("ada", "receipt-email", 51, 0)).await, ["not_started"], "half of the reserve stays");
     assert_eq!(shop.ingest(many("ben", "receipt-email", 101, 0)).await, ["not_started"]);

@@ -164,3 +164,89 @@ async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has
     let preview = shop.operator.run("customer merge --subscribers --dry-run").await;
     assert!(preview.contains("a service has used both ids"), "{preview}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_with_ids_is_compared_with_the_subscriber_whom_it_merges() {
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let import = async |name: &str, id: &str, traits: Value| {
+        let contact = json!({"email": "ada@example.org", "customer_id": id, "subscribed": true,
+            "traits_json": traits.to_string()});
+        let request = json!({"contacts": [contact], "topics": ["offers"], "name": name, "add_tags": true, "by": "sam"});
+        shop.call("Contact/Import", &request).await["results"][0].take()
+    };
+    shop.operator.apply("{kind: Segment, id: readers, rule: {consent: ads}}").await;
+    import("list.csv", "", json!({"tags": ["vip"], "phone": "+12025550101"})).await;
+    let result = import("shop.csv", "7001", json!({"tags": ["coffee"], "phone": "+12025550199"})).await;
+    assert_eq!([&result["change"], &result["customer_id"]], ["CONTACT_CHANGE_UPDATED", "7001"]);
+    shop.until_merged("ada@example.org", "7001").await;
+    shop.operator.run("suppression undo shop.csv --reason wrong").await;
+    let merged = shop.call("Customer/Get", &json!({"customer_id": "7001"})).await;
+    assert_eq!(
+        merged["traits"],
+        json!({"email": "ada@example.org", "phone": "+12025550101", "tags": ["vip", "coffee"]})
+    );
+    assert_eq!(shop.trigger("7001", "offer-email").await.len(), 1, "the earlier consent stays");
+
+    let history = shop.call("Insight/GetSegmentHistory", &json!({"segment": "readers", "days": 2})).await;
+    let total =
+        |name: &str| -> u64 { history["days"].as_array().unwrap().iter().filter_map(|day| day[name].as_u64()).sum() };
+    assert_eq!([total("entered"), total("left")], [1, 0], "{history}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pending_sign_up_is_no_customer_and_a_supplement_keeps_a_confirmed_one() {
+    let mut shop = RecipientFixture::start(FORM).await;
+    shop.operator.apply("{kind: Segment, id: everyone, rule: 'true'}").await;
+    let backups = tempfile::tempdir().unwrap();
+    let backups = backups.path().display();
+    shop.operator.run(&format!("backup {backups}")).await;
+    shop.sign_up("ada@example.org").await;
+    assert_eq!(shop.call("Journey/Stats", &json!({})).await["customers"], 1);
+    let members = shop.call("Customer/ListMembers", &json!({"segment": "everyone"})).await;
+    let listed = shop.operator.run("customer list").await;
+    assert!(!format!("{members} {listed}").contains("baton-sign-up"), "{members} {listed}");
+
+    shop.operator.run(&format!("backup {backups} --supplement")).await;
+    shop.replace(2).await;
+    shop.operator.run(&format!("restore {backups}")).await;
+    let has_address = async || shop.operator.try_run("customer find ada@example.org").await.ok();
+    eventually("the subscriber has their address", has_address).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_by_event_applies_under_a_new_id_after_an_erasure() {
+    let shop = RecipientFixture::start(FORM).await;
+    for (id, opt_out) in [("ada", consent("ada", "denied")), ("ben", subscription("ben", "offers", "unsubscribed"))] {
+        let email = format!("{id}@example.org");
+        let new_id = format!("shop-{id}");
+        shop.join(id).await;
+        shop.ingest([opt_out]).await;
+        shop.erase(id).await;
+        shop.import_subscriber(&email, &new_id).await;
+        let earlier = pb::Event { timestamp: "2020-01-01T00:00:00Z".to_owned(), ..consent(&new_id, "granted") };
+        shop.ingest([earlier]).await;
+        assert_eq!(shop.trigger(&new_id, "offer-email").await.len(), 0, "{id}");
+        shop.ingest([consent(&new_id, "granted")]).await;
+        assert_eq!(shop.trigger(&new_id, "offer-email").await.len(), 1, "{id} has returned");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_owner_of_an_address_reverses_its_opt_out() {
+    let shop = RecipientFixture::start(FORM).await;
+    shop.join("ada").await;
+    let to_typo = shop.trigger("ada", "offer-email").await.remove(0);
+    shop.ingest([traits("ada", &json!({"email": "ann@example.org"}))]).await;
+    shop.operator.run("suppression add ann@example.org --cause unsubscribe").await;
+    shop.follow(&to_typo, Some("wish=ticked&shown=offers&topic=offers")).await;
+    assert_eq!(shop.trigger("ada", "offer-email").await.len(), 0, "the link went to a former address");
+
+    let unverified = traits("other", &json!({"email": "ann@example.org", "email_verified": false}));
+    let warnings =
+        shop.ingest([unverified, consent("other", "granted"), subscription("other", "offers", "subscribed")]);
+    assert_eq!(warnings.await, ["opt_out_kept"]);
+    assert_eq!(shop.trigger("other", "offer-email").await.len(), 0, "the address is not verified");
+
+    let earlier = pb::Event { timestamp: "2020-01-01T00:00:00Z".to_owned(), ..consent("other", "denied") };
+    assert_eq!(shop.ingest([earlier]).await, ["opt_in_kept"]);
+}

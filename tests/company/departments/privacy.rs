@@ -7,8 +7,14 @@ use crate::company::Company;
 pub(crate) async fn honour_requests(company: &mut Company) {
     let request = json!({"customer_id": "erased", "reason": "asked by letter"});
     company.act("CustomerService/StartExport", request.clone()).await;
+    company.track("erased", "Subscription Changed", json!({"topic": "news", "status": "unsubscribed"})).await;
     company.act("CustomerService/Erase", request).await;
     company.ledger.erased.insert("erased");
+    // An older export of the shop still has the person, under another id.
+    let contacts = [json!({"email": "erased@example.com", "customer_id": "erased-again", "subscribed": true})];
+    let request = json!({"contacts": contacts, "topics": ["news"], "name": "shop.csv"});
+    company.act("ContactService/Import", request).await;
+    company.ledger.erased.insert("erased-again");
     company.act("CustomerService/Erase", json!({"customer_id": "mistyped", "reason": "asked by phone"})).await;
     company.act("CustomerService/Allow", json!({"customer_id": "mistyped"})).await;
     company.act("ClusterService/StartScrub", json!({})).await;

@@ -86,7 +86,7 @@ impl JourneyService {
         let latest = period(-12);
         let pause = self.pause_of(&journey.id);
         let row = counts.and_then(|counts| counts.rows.iter().find(|row| row.journey == journey.id.as_str()));
-        let progress = counts.map(|_| row.map(progress).unwrap_or_default());
+        let progress = counts.map(|_| row.map(|row| progress(row, set.is_cancelled(&journey.id))).unwrap_or_default());
         let is_idle = progress.is_some_and(|progress| progress.waiting == 0);
         let lag = if counts.is_some_and(|counts| counts.is_adopting) { ADOPTION_LAG } else { ENTRY_LAG };
         // A broadcast scheduled in local time starts when that time has come for the first customer.
@@ -131,8 +131,14 @@ fn audience_segment(journey: &Journey) -> Option<&SegmentId> {
     journey.entry.schedule.as_ref()?.candidates.segments.as_ref().filter(|segments| segments.len() == 1)?.first()
 }
 
-fn progress(row: &pb::Figures) -> pb::BroadcastProgress {
-    let refused = row.still_not_sent.iter().filter(|count| count.name != ReasonCode::WorkflowChanged.as_str());
+/// Whether these messages stay unsent. Those that a cancellation or an edit has withdrawn are replaced, unless the
+/// broadcast stays cancelled.
+pub(super) fn stays_unsent(cause: &pb::Count, is_cancelled: bool) -> bool {
+    is_cancelled || cause.name != ReasonCode::WorkflowChanged.as_str()
+}
+
+fn progress(row: &pb::Figures, is_cancelled: bool) -> pb::BroadcastProgress {
+    let refused = row.still_not_sent.iter().filter(|cause| stays_unsent(cause, is_cancelled));
     pb::BroadcastProgress {
         sent: row.sent,
         waiting: row.waiting.max(pending_messages(row)),

@@ -18,7 +18,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use super::BroadcastService;
-use super::progress::FINISHED;
+use super::progress::{CANCELLED, FINISHED, stays_unsent};
 use crate::journeys::rows;
 
 /// The most earlier broadcasts that make the usual rates. Older ones describe a list that has changed since.
@@ -59,6 +59,7 @@ impl BroadcastService {
             Some(broadcast) => broadcast.clone(),
             None => service.broadcast(&journey).await,
         };
+        figures.still_not_sent.retain(|cause| stays_unsent(cause, broadcast.state == CANCELLED));
         let window = window(&journey);
         let last_entry = broadcast.end_time.and_then(|end| instant::from_pb(end).ok());
         let is_window_closed = broadcast.state == FINISHED

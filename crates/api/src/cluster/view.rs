@@ -124,6 +124,7 @@ impl ClusterService {
                 .iter()
                 .filter(|job| job.is_failing)
                 .map(JobStatus::problem)
+                .chain(self.archiver.iter().flat_map(|archiver| archiver.problems()))
                 .collect(),
             provider_digest: format!(
                 "{:.16x}",

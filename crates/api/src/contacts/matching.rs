@@ -22,6 +22,8 @@ pub(super) struct ContactMatch {
     pub(super) contact: pb::Contact,
     pub(super) parsed: ParsedContact,
     pub(super) holders: AddressHolders,
+    /// The provisional customer who has the address, and is to be merged into the contact's id.
+    pub(super) subscriber: Option<CustomerId>,
     pub(super) result: pb::ContactResult,
 }
 
@@ -37,6 +39,46 @@ impl ContactService {
         self.find_holders(matches, deadline).await?;
         let choices: Vec<_> = matches.iter_mut().map(|one| self.choose_customer(one)).collect();
         stream::iter(choices).buffer_unordered(CALLS_AT_ONCE).try_collect().await
+    }
+
+    /// Applies each contact to its customer, and returns the number of new entries of the suppression list.
+    ///
+    /// A new id that absorbs a subscriber only claims the address. Its row updates the subscriber, so that it is compared
+    /// with the traits and the consent that the merged customer will have.
+    pub(super) async fn update_customers(
+        &self,
+        matches: &mut [ContactMatch],
+        request: &pb::ImportContactsRequest,
+        deadline: CallDeadline,
+    ) -> Result<u32, RpcError> {
+        let mut open: Vec<_> = matches.iter_mut().filter(|one| one.result.problem.is_empty()).collect();
+        let absorbing: Vec<_> = open.iter_mut().filter(|one| one.subscriber.is_some()).collect();
+        let claim = |one: &ContactMatch| pb::Contact {
+            update_only: false,
+            matched_by_address: false,
+            ..address_only(&one.contact, &one.contact.customer_id)
+        };
+        let claims = absorbing.iter().map(|one| claim(one)).collect();
+        let (claimed, _) = self.update_everywhere(claims, request.clone(), deadline).await?;
+        for (one, result) in absorbing.into_iter().zip(claimed) {
+            one.subscriber.take_if(|_| result.change() != ContactChange::Created);
+        }
+        let target = |one: &ContactMatch| match &one.subscriber {
+            Some(id) => pb::Contact { customer_id: id.to_string(), matched_by_address: true, ..one.contact.clone() },
+            None => one.contact.clone(),
+        };
+        let contacts = open.iter().map(|one| target(one)).collect();
+        let (results, suppressed) = self.update_everywhere(contacts, request.clone(), deadline).await?;
+        for (one, result) in open.into_iter().zip(results) {
+            one.result = result;
+            if one.subscriber.is_some() {
+                one.result.customer_id.clone_from(&one.contact.customer_id);
+                if one.result.change() == ContactChange::Unchanged {
+                    one.result.set_change(ContactChange::Updated);
+                }
+            }
+        }
+        Ok(suppressed)
     }
 
     /// Applies each "no" to the other customers who have the address, and then merges the provisional ones. Returns the
@@ -116,7 +158,7 @@ impl ContactService {
     }
 
     async fn choose_customer(&self, one: &mut ContactMatch) -> Result<(), RpcError> {
-        let ContactMatch { contact, parsed, holders, result, .. } = one;
+        let ContactMatch { contact, parsed, holders, subscriber, result, .. } = one;
         contact.matched_by_address = contact.customer_id.is_empty();
         if contact.matched_by_address {
             match Box::pin(self.0.resolve(holders)).await? {
@@ -136,11 +178,13 @@ impl ContactService {
             let may_absorb = self.0.system.topology().merge.subscribers == SubscriberMerging::On
                 && parsed.address.kind() == AddressKind::Email
                 && others.iter().all(CustomerId::may_be_provisional);
+            let first = others.first().cloned();
             let is_free = others.is_empty()
                 || (may_absorb
                     && !baton_customer::is_unverified(&traits_of(contact).unwrap_or_default())
                     && Box::pin(self.0.describe(others)).await?.iter().all(Holder::is_provisional));
             contact.update_only |= !is_free;
+            *subscriber = first.filter(|_| !contact.update_only && !contact.create_only);
         }
         if let Err(error) = CustomerId::new(&contact.customer_id) {
             *result = skipped(error.to_string());

@@ -4,13 +4,15 @@
 use std::collections::BTreeMap;
 
 use baton_control::suppression::imports::ImportEffect;
-use baton_customer::ImportedConsent;
+use baton_customer::{ImportedConsent, was_tag_removed_after};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::DataFormat;
 use baton_model::identity::{IdentityStatus, MATCHED_BY};
-use baton_model::permission::{self, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
+use baton_model::permission::{
+    self, ContactTarget, CustomerRecipient, RecipientSuppressions, has_only_written, may_contact,
+};
 use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
@@ -228,8 +230,10 @@ impl ContactService {
         let kind = contact.address.kind();
         let mut traits = traits_of(row)?;
         traits.insert(kind.name().to_owned(), contact.text.as_str().into());
+        let stated_at = contact.update_time.map_or(now, |time| to_millis(time).min(now));
         if adds_tags && traits.contains_key(TAGS_TRAIT) {
-            let changes = TagChanges { add: tags(&traits).to_vec(), remove: Vec::new() };
+            let add = tags(&traits).iter().filter(|tag| !was_tag_removed_after(profile, tag, stated_at));
+            let changes = TagChanges { add: add.cloned().collect(), remove: Vec::new() };
             traits.insert(TAGS_TRAIT.to_owned(), changes.apply(&profile.traits));
         }
         let is_address = |name: &str| {
@@ -240,7 +244,7 @@ impl ContactService {
         traits.retain(|name, value| {
             *value != Value::Null && profile.traits.get(name) != Some(value) && !is_address(name)
         });
-        profile.update_traits(&traits, contact.update_time.map_or(now, |time| to_millis(time).min(now)));
+        profile.update_traits(&traits, stated_at);
         if adds_tags && traits.get(TAGS_TRAIT).is_some_and(|all| profile.traits.get(TAGS_TRAIT) != Some(all)) {
             profile.update_traits(traits.iter().filter(|(name, _)| *name == TAGS_TRAIT), now);
         }
@@ -321,7 +325,8 @@ impl ContactUpdate {
     /// Why a contact without an id must be skipped. An erased person's row makes no new customer, and does not go to an
     /// account that has the same address.
     fn obstacle(&self, listed: &RecipientSuppressions) -> Option<&'static str> {
-        let has_returned = self.was_erased || (self.exists && self.customer.may_be_provisional());
+        let has_signed_up = self.exists && self.customer.may_be_provisional() && !has_only_written(&self.profile);
+        let has_returned = self.was_erased || has_signed_up;
         if !self.is_matched_by_address {
             None
         } else if !has_returned && listed.own.iter().any(|record| record.is_erased) {

@@ -37,6 +37,7 @@ use tokio::time::sleep;
 use tonic::{Code, Request};
 
 use self::inventory::ErasureInventory;
+use self::list::add_opt_outs;
 use super::CustomerService;
 
 /// How often, and how many times, a call checks whether the opt-outs of an older data format have been copied to the
@@ -198,7 +199,9 @@ impl CustomerService {
             return Ok(found.response);
         }
         let now = to_millis(self.clock.now());
-        let addresses = self.hashed_addresses(&found).await?;
+        let mut addresses = self.hashed_addresses(&found).await?;
+        let unlisted = self.unlisted_opt_outs(customer, &found.profile, &addresses, now).await?;
+        add_opt_outs(&mut addresses, &unlisted);
         let listed = self.listed_opt_outs(customer, &found.profile).await?;
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
         let tokens = tokens.map(|(_, token)| hasher.token(token).0).collect();
@@ -220,12 +223,14 @@ impl CustomerService {
             tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("the id is valid"), now);
             self.delete_derived_rows(customer).await?;
         }
-        if !customer.is_visitor() && tombstone.kept.statements("").next().is_some() {
+        let has_opted_out = found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
+        if !customer.is_visitor() && has_opted_out {
             self.mark_emails_as_erased(&found.profile).await?;
         }
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.
         let mut for_list = tombstone.clone();
         for_list.addresses.iter_mut().for_each(|address| address.opt_outs.clear());
+        add_opt_outs(&mut for_list.addresses, &unlisted);
         if request.suppress {
             if tombstone.suppressed_at.is_none() {
                 tombstone.suppress(now);

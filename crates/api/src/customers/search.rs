@@ -162,6 +162,9 @@ impl CustomerService {
             let mut count = 0;
             for customer in &mut scan {
                 let customer = customer?;
+                if customer.id().is_sign_up() && search.messages.is_none() && !search.parked {
+                    continue;
+                }
                 page.searched += 1;
                 let mut failure = None;
                 let match_events =

@@ -44,6 +44,8 @@ struct ShardStatsPart {
     totals: BTreeMap<StatsSubject, CounterMap>,
     /// The experiment participants of the journey that the query names.
     participants: ParticipantCounts,
+    /// The pending sign-ups, which those totals include.
+    sign_ups: usize,
     is_complete: bool,
 }
 
@@ -123,11 +125,13 @@ impl JourneyService {
         let mut table = StatsTable::default();
         let mut totals = Vec::new();
         let mut is_partial = false;
+        let mut sign_ups = 0;
         let mut participants = ParticipantCounts::default();
         for part in try_join_all(reads).await? {
             participants.add(part.participants);
             table.merge(part.table);
             totals.extend(part.totals);
+            sign_ups += i64::try_from(part.sign_ups).unwrap_or_default();
             is_partial |= !part.is_complete;
         }
         check_size(table.0.len())?;
@@ -137,7 +141,7 @@ impl JourneyService {
                 .map(|(_, (_, amount))| amount.count)
                 .sum::<i64>()
         };
-        let customers = sum(&|_, measure| *measure == CounterKind::Customers);
+        let customers = sum(&|_, measure| *measure == CounterKind::Customers) - sign_ups;
         let parked =
             sum(&|subject, measure| *measure == CounterKind::Parked && subject.version == library.current().version);
         let experiments = self.definitions.run_blocking(move |library, _| {
@@ -175,6 +179,7 @@ fn read(
         table,
         totals,
         participants,
+        sign_ups: baton_storage::records::erasures::count_sign_ups(records)?,
         is_complete: gauge_coverage(records)? == Some(GaugeCoverage::Complete),
     })
 }

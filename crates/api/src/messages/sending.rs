@@ -8,12 +8,11 @@ use std::sync::Arc;
 use baton_customer::CustomerSections;
 use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
-use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED, Journey};
-use baton_journey::step::StepKind;
+use baton_journey::journey::{JOURNEY_PROPERTY, JOURNEY_STARTED, Journey};
 use baton_model::decision::{DecisionCause, DecisionOutcome};
 use baton_model::event::{Event, EventWarning};
 use baton_model::ids::EnrolmentId;
-use baton_model::send::{Category, OutboundMessage};
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CorrelationKey, CustomerId, MessageId, TemplateId};
 use baton_model::value::Value;
 use baton_ports::errors::QueryError;
@@ -31,9 +30,6 @@ use crate::events::single::field_of;
 
 /// The field of the request, and the property of the event.
 const KEY: &str = "idempotency_key";
-
-/// The `entry.key` of a journey that allows the call.
-const ENTRY_KEY: &str = "event.properties.idempotency_key";
 
 /// With the longest template id, a key of this length still fits into a message id.
 const KEY_BYTES_MAX: usize = 100;
@@ -137,13 +133,7 @@ fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>,
         let known: Vec<_> = definitions.templates.keys().map(TemplateId::as_str).collect();
         return Err(unknown_id_error("template", template.as_str(), &known));
     }
-    let mut allowing = definitions.journeys.values().filter(|journey| {
-        let first = journey.step(Journey::FIRST_STEP).map(|step| &step.kind);
-        journey.category == Category::Transactional
-            && matches!(journey.entry.on, EntryTrigger::Started(_))
-            && journey.entry.key.as_ref().is_some_and(|key| key.source().trim() == ENTRY_KEY)
-            && matches!(first, Some(StepKind::Message(message)) if message.template == template)
-    });
+    let mut allowing = definitions.journeys.values().filter(|journey| journey.direct_template() == Some(&template));
     match (allowing.next(), allowing.next()) {
         (Some(journey), None) => Ok(Arc::clone(journey)),
         (Some(one), Some(other)) => Err(invalid(format!(
@@ -152,8 +142,9 @@ fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>,
         ))),
         (None, _) => Err(invalid(format!(
             "no journey allows sending `{template}` directly: publish one such as {{kind: Journey, id: send-{template}, \
-             category: transactional, entry: {{api: true, key: {ENTRY_KEY}}}, steps: [{{id: send, message: {{channel: \
-             email, template: {template}}}}}]}}"
+             category: transactional, entry: {{api: true, key: {}}}, steps: [{{id: send, message: {{channel: \
+             email, template: {template}}}}}]}}",
+            Journey::DIRECT_KEY
         ))),
     }
 }

@@ -4,6 +4,7 @@ use std::pin::Pin;
 
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
+use baton_storage::records::suppression_list::backed_up_rows;
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
 
@@ -37,6 +38,12 @@ impl LogPiece {
         let is_offsets = piece.try_get_u8().map_err(decode_error)? == 1;
         Ok(Self { group, is_offsets, rows: decode(piece)? })
     }
+}
+
+/// Reduces the pieces of a backup's documents to the rows of the suppression list, as a supplement has them.
+pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
+    let range = backed_up_rows();
+    to_pieces(from_pieces(pieces).try_filter(move |row| std::future::ready(range.contains(&row.key))).boxed_local())
 }
 
 /// Encodes rows as chunks of about that size.

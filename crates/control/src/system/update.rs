@@ -196,6 +196,14 @@ impl TopologyUpdate {
             }
             _ => {}
         }
+        let planned: Vec<_> = nodes.iter().copied().filter(|node| Some(*node) != *from).chain([*to]).collect();
+        if self.restriction(*to) == Some(NodeRestriction::Maintenance)
+            && let Some(other) = self.other_in_maintenance(&planned, *to)
+        {
+            return Err(refused(format!(
+                "shard {shard} would lose quorum, because nodes {other} and {to} are both in maintenance: end one first"
+            )));
+        }
         self.begin_operation(ReplicaMove { shard: *shard, from: *from, to: *to }, by)
     }
 

@@ -74,6 +74,7 @@ impl BackupArgs {
         .await?;
         let older = if self.full { None } else { series::newest_for_cluster(&location, &cluster.id).await };
         let mut reading = self.reading;
+        let mut whole_because = None;
         if self.supplement {
             let none = || {
                 CliError::new(
@@ -84,8 +85,14 @@ impl BackupArgs {
             };
             let older = older.as_ref().ok_or_else(none)?;
             reading = reading.like(&older.manifest);
-            // A supplement has the shards of its backup, so after a split a whole backup is taken instead.
-            if cluster.shards.iter().map(|shard| shard.id).eq(older.manifest.shards()) {
+            // A supplement has the shards of its backup, and is of no use without the customers in that.
+            whole_because = if cluster.shards.iter().map(|shard| shard.id).eq(older.manifest.shards()) {
+                (older.manifest.is_blank() && cluster.definitions_version > 0)
+                    .then_some("the newest backup was taken before the cluster had its data")
+            } else {
+                Some("a shard was split after the newest backup")
+            };
+            if whole_because.is_none() {
                 return Ok(supplement_output(&reading.supplement(connection, &cluster, older, process_env.now).await?));
             }
         }
@@ -96,8 +103,8 @@ impl BackupArgs {
             None => Vec::new(),
         };
         let mut output = backup_output(&to, &taken, &deleted);
-        if self.supplement {
-            output.text.insert_str(0, "a shard was split after the newest backup, so this is a whole backup\n");
+        if let Some(cause) = whole_because {
+            output.text.insert_str(0, &format!("{cause}, so this is a whole backup\n"));
         }
         Ok(output)
     }

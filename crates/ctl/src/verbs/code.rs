@@ -101,8 +101,8 @@ impl CodeUploadArgs {
             total.pool.as_ref().map_or(0, |pool| pool.available)
         );
         if !total.forgotten_pools.is_empty() {
-            let pools = total.forgotten_pools.join(", ");
-            text += &format!("\nforgot these deleted pools to make room, so do not upload their codes again: {pools}");
+            text += "\nforgot these deleted pools to make room, so do not upload their codes again: ";
+            text += &total.forgotten_pools.join(", ");
         }
         Ok(CommandOutput::new(json::from_pb(&total), text))
     }

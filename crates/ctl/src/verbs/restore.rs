@@ -4,6 +4,7 @@ mod choice;
 mod erasures;
 mod input;
 mod keys;
+mod newer;
 mod pieces;
 
 use std::io::Write;
@@ -78,7 +79,7 @@ impl RestoreArgs {
         let location = StoreDirectory::open(&self.place, &server).await?;
         let target = fetch_cluster(connection).await?;
         let settings = settings(connection).await?;
-        let input = self.open(location, &target).await?;
+        let input = self.open(location, &server, &target).await?;
         let backup = &input.backup;
         let manifest = &backup.manifest;
         let keys = self.keys.part_to_restore(manifest, &target, input.waits_for_release())?;
@@ -114,7 +115,7 @@ impl RestoreArgs {
         };
         // Restore the documents last. No shard decides without them, so damage is detected before any decision.
         for part in documents {
-            if erasures.is_empty() && input.supplement.is_none() {
+            if erasures.is_empty() && input.supplement.is_none() && input.newer.is_none() {
                 sender.restore(part, &bar).await?;
             } else {
                 let (publish, secret_id) = sender.restore_unpublished(part, &bar).await?;
@@ -176,7 +177,10 @@ fn build_output(input: &RestoreInput, is_active: bool, catch_up: Option<String>)
         .supplement
         .as_ref()
         .map(|added| format!("added the opt-outs, confirmations and merges in {}", added.location.address()));
-    let lines = [Some(restored), moment, supplement, catch_up, missing];
+    let newer = input.newer.as_ref().map(|newer| {
+        format!("took the suppression list and the keys from the newer {}", newer.backup.location.address())
+    });
+    let lines = [Some(restored), moment, supplement, newer, catch_up, missing];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if lost.is_empty() { CliExit::Success } else { CliExit::Incomplete };
     let value = json!({"backup": id, "bytes": bytes, "catching_up": catching_up, "decides": is_active, "lost": lost,

@@ -77,16 +77,7 @@ impl Customer {
         library: &DefinitionsLibrary,
     ) -> Vec<CounterDelta> {
         let mut facts = FactCollector { customer: &self.id, library, all: decision.counted.clone() };
-        for SegmentMemberChange { segment, entered } in &decision.memberships {
-            let subject = StatsSubject::unversioned(StatsScope::Segment(segment.clone()));
-            let counter_key = CounterKey::new(if *entered { CounterKind::Joined } else { CounterKind::Departed });
-            facts.all.push(CounterDelta {
-                subject,
-                at: Some(decision.at),
-                key: counter_key,
-                amount: CounterValue::from_count(1),
-            });
-        }
+        facts.all.extend(decision.memberships.iter().map(|change| change.counted(decision.at, 1)));
         if matches!(decision.response, CommandResponse::Erased(_)) {
             enrolments::count_records(&mut facts, &decision.records, &before.enrolments, &before.enrolments);
             messages::count_erased(&mut facts, decision.at, &before.ledger, &before.enrolments);
@@ -155,6 +146,18 @@ impl Customer {
 
 fn needs_attention(ledger: &SendLedger, failures: &DecisionFailures) -> bool {
     failures.parked.is_some() || ledger.pending().any(|send| matches!(send.state, SendState::Dead { .. }))
+}
+
+impl SegmentMemberChange {
+    /// Adds `count` to those who have joined or left the segment.
+    pub(crate) fn counted(&self, at: Timestamp, count: i64) -> CounterDelta {
+        CounterDelta {
+            subject: StatsSubject::unversioned(StatsScope::Segment(self.segment.clone())),
+            at: Some(at),
+            key: CounterKey::new(if self.entered { CounterKind::Joined } else { CounterKind::Departed }),
+            amount: CounterValue::from_count(count),
+        }
+    }
 }
 
 /// Collects the facts of one customer.

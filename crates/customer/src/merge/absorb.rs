@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use baton_model::decision::DecisionCause;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{merged_from, with_merged_from};
 use baton_model::reason::{Reason, ReasonCode};
@@ -130,10 +131,18 @@ fn absorb_sends(turn: &mut Turn<'_>, state: &MergeHandover) {
 /// Copies the secondary's memberships. The person has already entered these segments, so no journey is triggered.
 fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) {
     for (segment, since) in &state.segments {
-        let exists = turn.current.segments.iter().any(|known| known.id == *segment);
-        if exists && !turn.state.segments.members.contains_key(segment) {
+        if turn.current.segments.iter().all(|known| known.id != *segment) {
+            continue;
+        }
+        let is_new = !turn.state.segments.members.contains_key(segment);
+        let change = SegmentMemberChange { segment: segment.clone(), entered: is_new };
+        if turn.supports(DataFormat::SUBSCRIBERS) {
+            // Nobody has joined. If both ids were members, the segment has one fewer.
+            turn.output.counted.push(change.counted(turn.at, if is_new { -1 } else { 1 }));
+        }
+        if is_new {
             Arc::make_mut(&mut turn.state.segments).members.insert(segment.clone(), *since);
-            turn.output.memberships.push(SegmentMemberChange { segment: segment.clone(), entered: true });
+            turn.output.memberships.push(change);
         }
     }
 }

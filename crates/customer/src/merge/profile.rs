@@ -14,6 +14,7 @@ use baton_model::format::DataFormat;
 use baton_model::permission::{PreferenceStatement, StatementBasis};
 use baton_model::profile::{BlockedAddress, Profile};
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::tags::TAGS_TRAIT;
 use baton_model::taxonomy::{Channel, Taxonomy};
 use baton_model::text_id::{ChannelId, TicketId};
 use baton_model::time::saturating_add;
@@ -51,7 +52,9 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     merged.pause = theirs.pause.iter().chain(&ours.pause).max_by_key(|it| it.until.unwrap_or(Timestamp::MAX)).cloned();
     let dropped = merge_traits(&mut merged, &shared, is_visitor, &current.taxonomy);
     if turn.supports(DataFormat::FAN_OUTS) {
-        merge_lists(&mut merged, &ours, &shared);
+        for name in [LISTS_TRAIT, TAGS_TRAIT] {
+            merge_lists(&mut merged, name, &ours, &shared);
+        }
     }
     if dropped > 0 {
         let detail = format!("the profile is full, so traits of the merged customer were dropped: {dropped}");
@@ -162,15 +165,14 @@ fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
     dropped
 }
 
-/// The person stays on the lists of both ids, as far as they fit.
-fn merge_lists(merged: &mut Profile, ours: &Profile, theirs: &Profile) {
-    let [Some(Value::List(ours)), Some(Value::List(theirs))] = [ours, theirs].map(|it| it.trusted_trait(LISTS_TRAIT))
-    else {
+/// The person keeps the lists or the tags of both ids, as far as they fit.
+fn merge_lists(merged: &mut Profile, name: &str, ours: &Profile, theirs: &Profile) {
+    let [Some(Value::List(ours)), Some(Value::List(theirs))] = [ours, theirs].map(|it| it.trusted_trait(name)) else {
         return;
     };
-    let both = Value::List(ours.iter().chain(theirs.iter().filter(|name| !ours.contains(name))).cloned().collect());
+    let both = Value::List(ours.iter().chain(theirs.iter().filter(|item| !ours.contains(item))).cloned().collect());
     if merged.weight() + both.weight() <= Profile::WEIGHT_MAX {
-        merged.traits.insert(LISTS_TRAIT.to_owned(), both);
+        merged.traits.insert(name.to_owned(), both);
     }
 }
 

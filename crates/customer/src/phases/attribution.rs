@@ -1,17 +1,18 @@
 //! Attribution: an event that reaches goals credits the messages of those enrolments. It counts once, however many
 //! journeys it converts.
 //!
-//! A *touch* is a message that was sent before the event. The first-touch, last-touch and equal-shares models are all
-//! counted.
+//! A *touch* is a message that was sent before the event, and was not known to have failed by then. The first-touch,
+//! last-touch and equal-shares models are all counted.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use baton_journey::goal::Goal;
 use baton_journey::step::call::CALL_CHANNEL;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
-use baton_model::send::OutboundMessage;
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_stats::{AttributionModel, CounterKind, CounterValue};
 use jiff::Timestamp;
 
@@ -40,6 +41,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
             // A message to several devices is one touch.
             if let Some(at) = sent_before(&send, event)
                 .filter(|_| send.kind.channel.as_str() != CALL_CHANNEL && send.kind.is_to_customer())
+                && !(turn.supports(DataFormat::ORDER_KEYS) && had_failed(&send, event))
                 && messages.insert((send.kind.step.clone(), send.visit, send.kind.channel.clone()))
             {
                 touches.push((at, send.id, value));
@@ -99,4 +101,12 @@ fn other_goals<'a>(
 
 fn sent_before(send: &OutboundMessage, event: &StoredEvent) -> Option<Timestamp> {
     send.counted_at().filter(|at| at.as_second() <= event.occurred_at.as_second() && *at <= event.received_at)
+}
+
+/// Whether the message had bounced or was undelivered when the event arrived. Later reports do not count, so that a
+/// refund finds the messages that its order has credited.
+fn had_failed(send: &OutboundMessage, event: &StoredEvent) -> bool {
+    let is_reported = |status| send.reached_at(status).is_some_and(|at| at <= event.received_at);
+    (is_reported(MessageStatus::Bounced) || is_reported(MessageStatus::Undelivered))
+        && !is_reported(MessageStatus::Opened)
 }

@@ -18,9 +18,9 @@ use crate::digest::{Digest, ItemOrigin};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
-/// Removes the items that an exit's event matches. Returns whether that ends the enrolment, or `None` if it has no
-/// digest.
-pub(super) fn apply_event(
+/// Removes the items that the event of an exit or a wait matches. Returns whether it matches the last ones, which then
+/// stay, or `None` if the enrolment has no digest.
+pub(crate) fn apply_event(
     turn: &mut Turn<'_>,
     journey: &Journey,
     id: EnrolmentId,

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use baton_journey::journey::{Journey, RunningEnrolments, RunningPolicy};
 use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::decision::DecisionOutcome;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::OutboundMessage;
@@ -80,6 +81,11 @@ pub(crate) fn migrate_enrolments(turn: &mut Turn<'_>, previous: DefinitionsVersi
             RunningPolicy::Follow | RunningPolicy::Migrate => migrate(turn, id, &journey),
         };
         moved.extend(moves.then_some(id));
+    }
+    if !withdrawn.is_empty() && turn.supports(DataFormat::BROADCAST_REPORTS) {
+        // The customer may enter again, and must then reach the goal only once.
+        let goals = &mut Arc::make_mut(&mut turn.state.enrolments).open_goals;
+        goals.retain(|goal| goal.is_reached || !withdrawn.contains(&goal.enrolment));
     }
     // Retries and resends outlive their enrolment. Those that were requested after the deletion stay.
     let is_ended = |send: &OutboundMessage| current.deletions.ends(&send.kind.journey, previous);

@@ -11,6 +11,7 @@ use baton_journey::definitions::Definitions;
 use baton_journey::rebuild::SegmentRebuild;
 use baton_journey::segment::Segment;
 use baton_model::decision::DecisionOutcome;
+use baton_model::format::DataFormat;
 use baton_model::text_id::SegmentId;
 use baton_rules::Rule;
 
@@ -90,7 +91,8 @@ fn evaluate_and_record(turn: &mut Turn<'_>, segment: &Segment, triggers_journeys
     }
 }
 
-/// Notes whether the rule has a value, and when that can flip. Returns the membership if it has changed.
+/// Notes whether the rule has a value, and when that can flip. Returns the membership if it has changed. A pending
+/// sign-up is in no segment, because it is not a customer yet.
 fn evaluate(turn: &mut Turn<'_>, segment: &Segment) -> Option<bool> {
     let failures = turn.budget.failures();
     let outcome = turn.evaluate(&rule_in_effect(turn, segment), EvaluationView::for_segment(&segment.id));
@@ -112,7 +114,8 @@ fn evaluate(turn: &mut Turn<'_>, segment: &Segment) -> Option<bool> {
             None => flips.remove(&segment.id),
         };
     }
-    (has_value && turn.state.segments.members.contains_key(&segment.id) != outcome.value).then_some(outcome.value)
+    let is_member = outcome.value && !(turn.id.is_sign_up() && turn.supports(DataFormat::SUBSCRIBERS));
+    (has_value && turn.state.segments.members.contains_key(&segment.id) != is_member).then_some(is_member)
 }
 
 /// Returns the rule to evaluate. While a segment is frozen for a rebuild, a score without a fitted model counts in

@@ -7,6 +7,7 @@ use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::{CallStep, UrlPart};
+use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::value::{EncodedFields, Fields, Value};
@@ -21,6 +22,9 @@ use crate::{HttpCall, WaitState};
 
 /// The field of a response that has its HTTP status.
 const STATUS: &str = "status";
+
+/// The field of a response that has its body, unless that was too large.
+const BODY: &str = "body";
 
 /// All but the unreserved characters of RFC 3986. Escaping them keeps a parameter within one component of the URL.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -71,9 +75,10 @@ pub(crate) fn request(turn: &mut Turn<'_>, call: &CallStep, journey: &Journey, e
     HttpCall { method, url, headers, body: body.collect() }
 }
 
-/// Evaluates a URL parameter. Returns `None` for an empty value, `.` or `..`, which would change the path.
+/// Evaluates a URL parameter. Returns `None` for `null`, an empty value, `.` or `..`, which would change the path.
 fn param(turn: &mut Turn<'_>, call: &CallStep, name: &str, view: EvaluationView<'_>) -> Option<String> {
-    let value = turn.binding_value(call.params.get(name)?, view).map(into_string)?;
+    let value = turn.binding_value(call.params.get(name)?, view);
+    let value = into_string(value.filter(|value| *value != Value::Null || !turn.supports(DataFormat::CHECKED_CALLS))?);
     (!["", ".", ".."].contains(&value.as_str())).then_some(value)
 }
 
@@ -98,16 +103,20 @@ pub(crate) fn on_response(turn: &mut Turn<'_>, send: SendId, response: &EncodedF
     let Some((_, step)) = journey.find(&position.step) else { return };
     let StepKind::Call(call) = &step.kind else { return };
     let step_visit = StepVisit { id: send.enrolment, journey: &journey, step, position: &position };
-    if let Some(output) = &call.output {
-        context::store(turn, step_visit.id, Fields::from_iter([(output.clone(), Value::Map(response.to_fields()))]));
-    }
     let status = response.get(STATUS).and_then(|status| status.as_number()).unwrap_or_default();
-    let target = if (200.0..300.0).contains(&status) { call.on_success } else { call.on_refusal };
-    apply_outcome(
-        turn,
-        step_visit,
-        StepOutcome::Advance(Transition::to(target, format!("answered {status}"), turn.at)),
-    );
+    let is_success = (200.0..300.0).contains(&status);
+    let is_stored = call.output.as_ref().is_none_or(|output| {
+        let values = Fields::from_iter([(output.clone(), Value::Map(response.to_fields()))]);
+        context::store(turn, step_visit.id, values) && response.contains(BODY)
+    });
+    let outcome = if is_success && !is_stored && turn.supports(DataFormat::CHECKED_CALLS) {
+        let why = "the response is too large for `output`: a body can have 16 KiB, and the context 32 KiB";
+        StepOutcome::Error(why.to_owned())
+    } else {
+        let target = if is_success { call.on_success } else { call.on_refusal };
+        StepOutcome::Advance(Transition::to(target, format!("answered {status}"), turn.at))
+    };
+    apply_outcome(turn, step_visit, outcome);
 }
 
 /// Cancels the pending call, and takes the timeout edge.

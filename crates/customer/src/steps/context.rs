@@ -9,17 +9,18 @@ use crate::turn::Turn;
 /// The most bytes of an enrolment's context. An update that would exceed this is dropped.
 const WEIGHT_MAX: usize = 32 * 1024;
 
-/// Stores values in the context, replacing those with the same names. Writes a decision record if they do not fit.
-pub(super) fn store(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) {
+/// Stores values in the context, replacing those with the same names. If they do not fit, writes a decision record
+/// and returns `false`.
+pub(super) fn store(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) -> bool {
     let names: Vec<_> = values.keys().cloned().collect();
-    if !try_store(turn, id, values)
-        && let Some(enrolment) = turn.enrolment(id)
-    {
+    let fits = try_store(turn, id, values);
+    if !fits && let Some(enrolment) = turn.enrolment(id) {
         let journey = &enrolment.journey;
         let step = &enrolment.position.step;
         let detail = format!("{journey} at {step}: not enough space to store `{}`", names.join("`, `"));
         turn.record_limit_reached(Reason::new(ReasonCode::ContextTooLarge, detail));
     }
+    fits
 }
 
 /// Stores values if they fit, and returns whether they did. The exit rules are then evaluated again.

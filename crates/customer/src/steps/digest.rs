@@ -3,9 +3,10 @@
 
 use baton_governance::Provenance;
 use baton_journey::journey::{Journey, OnDuplicateKey};
-use baton_journey::step::digest::{DIGEST_FIELD, DigestStep, DigestWindow};
+use baton_journey::step::StepKind;
+use baton_journey::step::digest::{DIGEST_FIELD, DigestOrder, DigestStep, DigestWindow};
 use baton_model::format::DataFormat;
-use baton_model::ids::EnrolmentId;
+use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::value::{EncodedFields, Value};
 use jiff::Timestamp;
 
@@ -27,11 +28,9 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     let Some(key) = key else {
         return StepOutcome::Error("`key` must evaluate to a string or a number".to_owned());
     };
-    let item = item(turn, step_visit.id);
-    let origin =
-        turn.enrolment(step_visit.id).map(|own| ItemOrigin { key: own.key.clone(), time: EventTime::of(&own.event) });
+    let brought = brought_items(turn, step_visit);
     if let Some((collector, opened)) = find_open_digest(turn, step_visit, &key) {
-        add_item(turn, collector, origin.as_ref(), &item, digest);
+        add_items(turn, collector, &brought, digest);
         if let DigestWindow::Sliding { .. } = digest.window {
             let deadline = deadline(turn, step_visit, digest, opened, turn.due);
             super::wait(turn, collector, WaitState::Until { deadline }, Some(deadline));
@@ -46,7 +45,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     let deadline = deadline(turn, step_visit, digest, base, base);
     let origins = has_removable_items(turn, step_visit.journey).then(Vec::new);
     context::try_store(turn, step_visit.id, Digest { key, origins, ..Digest::default() }.into_context());
-    add_item(turn, step_visit.id, origin.as_ref(), &item, digest);
+    add_items(turn, step_visit.id, &brought, digest);
     if is_past(deadline, base, turn.due) {
         return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));
     }
@@ -107,17 +106,50 @@ fn deadline(
     }
 }
 
-/// Returns an enrolment's item: its context, without any earlier digest.
-fn item(turn: &Turn<'_>, id: EnrolmentId) -> Value {
-    let mut fields = turn.enrolment(id).map(|enrolment| enrolment.context().to_fields()).unwrap_or_default();
-    fields.remove(DIGEST_FIELD);
-    Value::Map(fields)
+/// Returns the items that an enrolment brings: those that it collected at another digest step, or else its context. In
+/// a loop, the items of the step's last visit have already been dealt with.
+fn brought_items(turn: &Turn<'_>, step_visit: StepVisit<'_>) -> Digest {
+    let Some(own) = turn.enrolment(step_visit.id) else { return Digest::default() };
+    let keeps_items = turn.supports(DataFormat::EVENT_ORDER)
+        && step_visit.position.visit == Visit(1)
+        && !own.event.properties.contains(DIGEST_FIELD);
+    Digest::from_context(own.context()).filter(|_| keeps_items).unwrap_or_else(|| {
+        let mut fields = own.context().to_fields();
+        fields.remove(DIGEST_FIELD);
+        let origin = ItemOrigin { key: own.key.clone(), time: EventTime::of(&own.event) };
+        Digest { count: 1, items: vec![Value::Map(fields)], origins: Some(vec![origin]), ..Digest::default() }
+    })
+}
+
+/// Adds the `brought` items in their order, and counts those that an earlier digest did not keep.
+fn add_items(turn: &mut Turn<'_>, collector: EnrolmentId, brought: &Digest, step: &DigestStep) {
+    let own = turn.enrolment(collector).map(|it| ItemOrigin { key: it.key.clone(), time: EventTime::of(&it.event) });
+    let origins = brought.origins.as_deref().unwrap_or_default();
+    let mut indexes: Vec<_> = (0..brought.items.len().max(origins.len())).collect();
+    if step.order == DigestOrder::Newest {
+        indexes[..brought.items.len()].reverse();
+    }
+    for &index in &indexes {
+        add_item(turn, collector, origins.get(index).or(own.as_ref()), brought.items.get(index), step);
+    }
+    let unlisted = brought.count - i64::try_from(indexes.len()).unwrap_or(i64::MAX);
+    if unlisted > 0
+        && let Some(digest) = turn.enrolment(collector).and_then(|it| Digest::from_context(it.context()))
+    {
+        context::try_store(turn, collector, Digest { count: digest.count + unlisted, ..digest }.into_context());
+    }
 }
 
 /// Counts an item, and keeps as much of it as there is room for.
-fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, origin: Option<&ItemOrigin>, item: &Value, step: &DigestStep) {
+fn add_item(
+    turn: &mut Turn<'_>,
+    collector: EnrolmentId,
+    origin: Option<&ItemOrigin>,
+    item: Option<&Value>,
+    step: &DigestStep,
+) {
     let Some(before) = turn.enrolment(collector).and_then(|it| Digest::from_context(it.context())) else { return };
-    for (origin, item) in [(origin, Some(item)), (origin, None), (None, None)] {
+    for (origin, item) in [(origin, item), (origin, None), (None, None)] {
         let mut digest = before.clone();
         digest.add(origin, item, step);
         if context::try_store(turn, collector, digest.into_context()) {
@@ -126,8 +158,9 @@ fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, origin: Option<&ItemOri
     }
 }
 
-/// Whether an exit or a newer event can remove an item. Only then do the items' origins take up room.
+/// Whether an exit, a wait or a newer event can remove an item. Only then do the items' origins take up room.
 fn has_removable_items(turn: &Turn<'_>, journey: &Journey) -> bool {
+    let has_wait = journey.steps.iter().any(|step| matches!(step.kind, StepKind::WaitFor(_)));
     turn.supports(DataFormat::EVENT_ORDER)
-        && (!journey.exits.is_empty() || journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore)
+        && (has_wait || !journey.exits.is_empty() || journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore)
 }

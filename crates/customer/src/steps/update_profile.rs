@@ -10,7 +10,7 @@ use baton_journey::binding::ValueBinding;
 use baton_journey::step::update_profile::UpdateProfileStep;
 use baton_model::profile::Profile;
 use baton_model::send::Category;
-use baton_model::value::Value;
+use baton_model::value::{Value, decimal_sum};
 
 use super::{StepOutcome, StepVisit};
 use crate::phases::transitions::Transition;
@@ -144,7 +144,7 @@ fn value(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, name: &str, binding: &V
 fn sum(number: Option<&Value>, by: &Value) -> Option<Value> {
     match (number.unwrap_or(&Value::Int(0)), by) {
         (Value::Int(number), Value::Int(by)) => number.checked_add(*by).map(Value::Int),
-        (number, by) => Some(Value::Double(number.as_number()? + by.as_number()?)),
+        (number, by) => Some(Value::Double(decimal_sum([number.as_number()?, by.as_number()?]))),
     }
 }
 

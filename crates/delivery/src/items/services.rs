@@ -98,7 +98,10 @@ impl CatalogServiceClient {
         let lookup = self.courier.attempt(&channel, &service.providers, standalone_delivery(request, &*self.clock));
         let late = |_| format!("no response within {:?}", service.timeout);
         match tokio::time::timeout(service.timeout, lookup).await.map_err(late)?.outcome {
-            ProviderOutcome::Responded { status: 200..300, body: Value::Map(fields) } => Ok(Some(fields)),
+            ProviderOutcome::Responded { status: 200..300, body: Some(Value::Map(fields)) } => Ok(Some(fields)),
+            ProviderOutcome::Responded { status: 200..300, body: None } => {
+                Err("the service's response is larger than 16 KiB".to_owned())
+            }
             ProviderOutcome::Responded { status: 404 | 410, .. } => Ok(None),
             ProviderOutcome::Responded { status, .. } => {
                 Err(format!("the service returned status {status}; expected 200 with a JSON object"))

@@ -35,6 +35,13 @@ pub(super) enum CellDate {
     },
 }
 
+/// Returns a day without a year, such as the birthday `03/24`, as a date in a leap year.
+pub(super) fn with_leap_year(text: &str) -> Option<String> {
+    let (first, second) = text.split_once('/')?;
+    let is_number = |part: &str| (1..=2).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit());
+    (is_number(first) && is_number(second)).then(|| format!("{text}/2000"))
+}
+
 /// The English month names.
 const MONTHS: [&str; 12] = [
     "january",

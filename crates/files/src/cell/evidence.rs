@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::blank::unwrap_cell;
-use super::date::DayOrder;
+use super::date::{DayOrder, with_leap_year};
 use super::number::DecimalSign;
 use super::{CellType, number, scalar_text, time};
 
@@ -46,7 +46,8 @@ impl ColumnEvidence {
         match cell_type {
             CellType::Number(None) => self.decimal.add(number::parse(text).and_then(|number| number.implied_sign())),
             CellType::EventTime(None) | CellType::Time(None) | CellType::Date(None) => {
-                self.order.add(time::parse(text).and_then(|time| time.implied_order()));
+                let completed = with_leap_year(text).filter(|_| cell_type == CellType::Date(None));
+                self.order.add(time::parse(completed.as_deref().unwrap_or(text)).and_then(|time| time.implied_order()));
             }
             _ => {}
         }

@@ -19,6 +19,7 @@ const TEXTS_MAX: u64 = 100;
 pub(crate) struct TypeInference {
     numbers: u64,
     dates: u64,
+    days_without_year: u64,
     texts: u64,
     has_times: bool,
     /// A cell has a leading zero, plus sign or apostrophe, as codes and phone numbers do.
@@ -38,8 +39,10 @@ impl TypeInference {
         if is_non_text_null_marker(text) {
             return;
         }
-        if let Some(time) = parse_date(text) {
+        let completed = super::date::with_leap_year(text);
+        if let Some(time) = parse_date(completed.as_deref().unwrap_or(text)) {
             self.dates += 1;
+            self.days_without_year += u64::from(completed.is_some());
             self.has_times |= !matches!(time, CellTime::Local { time: None | Some(Time::MIN), zone: None, .. });
             self.has_ambiguous_date |= time.date(None, Some(&TimeZone::UTC)) == Err(CellTimeError::AmbiguousOrder);
             self.evidence.add(cell, CellType::Date(None));
@@ -56,6 +59,11 @@ impl TypeInference {
         } else {
             self.texts += 1;
         }
+    }
+
+    /// Whether most dates are like `03/24`, which can also be a fraction, a size or a month with its year.
+    pub(crate) fn lacks_years(&self) -> bool {
+        2 * self.days_without_year > self.dates
     }
 
     /// The type of at least nine in ten cells, with the format that they imply or else the given one. The second value

@@ -180,6 +180,7 @@ impl ContactFile {
         {
             None => {}
             Some((CellType::Number(_), _)) if keeps_digits => {}
+            Some((CellType::Date(_), _)) if column.inference.lacks_years() && !folded.contains("birth") => {}
             Some((cell_type, false)) => column.inferred_type = Some(cell_type),
             Some((CellType::Number(_), true)) => column.question = Some(ColumnQuestion::DecimalSign),
             Some((CellType::Date(_), true)) => column.question = Some(ColumnQuestion::DayOrder("date")),

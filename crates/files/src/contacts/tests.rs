@@ -145,6 +145,13 @@ fn numbers_and_dates_get_their_types_but_codes_do_not() {
             r#""total":1200.5,"zip":"02134"}"#
         )],
     );
+    check(
+        "email,Birthday,size\na@x.org,01/05,10/12\nb@x.org,02/29,12/14\n",
+        &[
+            r#"a@x.org|yes||{"birthday":"--01-05","size":"10/12"}"#,
+            r#"b@x.org|yes||{"birthday":"--02-29","size":"12/14"}"#,
+        ],
+    );
     let ambiguous = open("a.csv", b"email,born\na@x.org,03/04/1990\n", None).unwrap();
     assert_eq!(ambiguous.columns()[1].question, Some(ColumnQuestion::DayOrder("date")));
     assert_eq!(run(&ambiguous).0, [r#"a@x.org|||{"born":"03/04/1990"}"#]);

@@ -119,10 +119,9 @@ impl ProviderCallbacks {
         event: &Event,
         holders: &[CustomerId],
     ) -> Result<Option<ReplyIngestion>, InternalCallError> {
-        let Some((named, send)) = reply.answers.iter().find_map(|reference| self.links.open_reference(reference))
-        else {
-            return Ok(None);
-        };
+        let answered = reply.answers.iter().find_map(|reference| self.links.open_reference(reference));
+        // A pending sign-up expires, and is not the customer whom its confirmation has subscribed.
+        let Some((named, send)) = answered.filter(|(named, _)| !named.is_sign_up()) else { return Ok(None) };
         let Some(customer) = retry(|| self.calls.customer(&named, CALL_TIMEOUT)).await?.id else { return Ok(None) };
         if holders.contains(&customer) {
             let outcome = self.ingest(&customer, event.clone()).await?;

@@ -133,15 +133,25 @@ impl CustomerPreferences {
         Ok(())
     }
 
-    /// The address that had the link, and the customer's email address and phone number.
+    /// Whether the customer has given up the address that received the link. Its reader may be someone else, who must
+    /// not subscribe them.
+    pub(super) fn is_for_former_address(&self, target: &UnsubscribeTarget, known: &CustomerContactState) -> bool {
+        let linked = target.address.as_ref().filter(|address| known.id.is_some() && address.kind != ChannelKind::Chat);
+        linked.is_some_and(|linked| self.own_addresses(known).all(|own| own != *linked))
+    }
+
+    /// The address that had the link, and the customer's own.
     fn addresses(&self, target: &UnsubscribeTarget, known: &CustomerContactState) -> BTreeSet<CanonicalAddress> {
+        let all = self.own_addresses(known).chain(target.address.clone());
+        all.filter(|address| address.kind != ChannelKind::Chat && self.list.exists()).collect()
+    }
+
+    /// The customer's email address and phone number.
+    fn own_addresses(&self, known: &CustomerContactState) -> impl Iterator<Item = CanonicalAddress> {
         let traits = [(ChannelKind::Email, "email"), (ChannelKind::Sms, "phone"), (ChannelKind::Whatsapp, "phone")];
-        let own = traits.into_iter().filter_map(|(kind, name)| {
+        traits.into_iter().filter_map(|(kind, name)| {
             Some(self.list.destination(kind, &text_or_number(known.traits.get(name)?)?, &known.traits)?.address)
-        });
-        own.chain(target.address.clone())
-            .filter(|address| address.kind != ChannelKind::Chat && self.list.exists())
-            .collect()
+        })
     }
 
     async fn write_actions(

@@ -1,6 +1,8 @@
 //! The archives from which a restored cluster descends. Nothing deletes them, and they keep the customers who are
-//! erased later, so health names each until an operator has deleted it.
+//! erased later, so health names each until an operator has deleted it. One that has more than this cluster got from it
+//! shows that data was lost, and one that grows shows that two clusters are running.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_backup::ArchiveHead;
@@ -11,18 +13,52 @@ use tokio::time::sleep;
 use super::{Archiver, IDLE_INTERVALS, Result};
 use crate::lock;
 
+/// How a predecessor compares with what this cluster got from it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PredecessorState {
+    Replaced,
+    /// It has later data.
+    Ahead,
+    /// It has grown since the last look.
+    Growing,
+}
+
 impl Archiver {
     /// The predecessors that still exist. Only the controller reports them.
     pub fn warnings(&self) -> Vec<String> {
-        let warning = |name: &String| {
+        let replaced = self.predecessors_in(PredecessorState::Replaced).into_iter().map(|address| {
             format!(
-                "the earlier archive {} never expires, and keeps customers who are erased later: delete it once no \
-                 cluster writes to it, and `baton backup verify` passes for the current one",
-                self.address_of(name)
+                "the earlier archive {address} never expires, and keeps customers who are erased later: delete it once \
+                 no cluster writes to it, and `baton backup verify` passes for the current one"
+            )
+        });
+        let ahead = self.predecessors_in(PredecessorState::Ahead).into_iter().map(|address| {
+            format!(
+                "the archive {address} has later data that this cluster lacks, which may include opt-outs: unless that \
+                 is intended, turn on the kill switch and restore that archive instead"
+            )
+        });
+        ahead.chain(replaced).collect()
+    }
+
+    /// The predecessors to which a cluster still writes.
+    pub fn problems(&self) -> Vec<String> {
+        let problem = |address| {
+            format!(
+                "another cluster with the same customers is running, and writes to {address}: stop one of the two, \
+                 because both send messages"
             )
         };
+        self.predecessors_in(PredecessorState::Growing).into_iter().map(problem).collect()
+    }
+
+    fn predecessors_in(&self, wanted: PredecessorState) -> Vec<String> {
         let is_controller = self.customers.system.leader_term().is_some();
-        lock(&self.predecessors).iter().filter(|_| is_controller).map(warning).collect()
+        let all = lock(&self.predecessors);
+        all.iter()
+            .filter(|(_, state)| is_controller && **state == wanted)
+            .map(|(name, _)| self.address_of(name))
+            .collect()
     }
 
     /// Completes the first round of a restored cluster with its lineage, and with the archives of that lineage in its
@@ -36,7 +72,9 @@ impl Archiver {
         for ArchiveHead { round, .. } in ArchiveHead::all_in(self.location().await?).await? {
             let restored = source.filter(|(address, _)| address.rsplit('/').next() == Some(&round.archive));
             if restored.is_some() || *round.lineage.as_ref().unwrap_or(&round.cluster) == lineage {
-                first.predecessors.insert(round.archive, restored.map_or(round.number, |(_, last)| *last));
+                let is_newer = round.restorable_time > topology.restore_source.restored_time;
+                let last = restored.map_or(if is_newer { 0 } else { round.number }, |(_, last)| *last);
+                first.predecessors.insert(round.archive, last);
             }
         }
         first.lineage = Some(lineage);
@@ -45,18 +83,33 @@ impl Archiver {
 
     pub(super) async fn watch_predecessors(self: Arc<Self>) -> Result<()> {
         let mut watched = String::new();
-        let mut names = Vec::new();
+        let mut inherited = BTreeMap::new();
+        let mut seen = BTreeMap::new();
         loop {
             if let Some(round) = self.stored_round().await?.filter(|round| round.archive != watched) {
                 watched = round.archive;
-                names = round.predecessors.into_keys().collect();
+                inherited = round.predecessors;
             }
-            if !names.is_empty() {
+            if !inherited.is_empty() {
                 let present = self.location().await?.subdirectories().await?;
-                names.retain(|name| present.contains(name));
+                inherited.retain(|name, _| present.contains(name));
             }
-            lock(&self.predecessors).clone_from(&names);
-            sleep(self.interval() * if names.is_empty() { 1 } else { IDLE_INTERVALS }).await;
+            let mut found = BTreeMap::new();
+            for (name, last) in &inherited {
+                // A predecessor may be damaged or partly deleted.
+                let newest = self.open(name).await?.newest_round().await.map_or(0, |round| round.number);
+                let has_grown = seen.insert(name.clone(), newest).is_some_and(|before| newest > before);
+                let state = if has_grown {
+                    PredecessorState::Growing
+                } else if newest > *last {
+                    PredecessorState::Ahead
+                } else {
+                    PredecessorState::Replaced
+                };
+                found.insert(name.clone(), state);
+            }
+            *lock(&self.predecessors) = found;
+            sleep(self.interval() * if inherited.is_empty() { 1 } else { IDLE_INTERVALS }).await;
         }
     }
 }

@@ -202,6 +202,10 @@ impl Archiver {
             if let Some(previous) = previous {
                 round.lineage.clone_from(&previous.lineage);
                 round.predecessors.clone_from(&previous.predecessors);
+                if self.customers.system.format() >= DataFormat::ARCHIVE_PREDECESSORS {
+                    // Its last round could not be stored there.
+                    round.predecessors.insert(previous.archive.clone(), previous.number.saturating_sub(1));
+                }
             } else {
                 self.add_predecessors(&mut round).await?;
             }

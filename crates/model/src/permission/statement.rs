@@ -128,6 +128,19 @@ impl Profile {
         }
     }
 
+    /// Returns when the latest opt-in without a timestamp arrived that this opt-out contradicts.
+    pub fn live_opt_in_against(&self, opt_out: &Preference) -> Option<jiff::Timestamp> {
+        let is_contradicted = |stated: &Preference| match (stated, opt_out) {
+            (Preference::Consent(id, _), Preference::Consent(denied, _)) => id == denied,
+            (Preference::Subscription(id, _), Preference::Subscription(left, _)) => {
+                id == left || left.as_str() == ALL_TOPICS
+            }
+            _ => false,
+        };
+        let live = self.statements().filter(|it| it.authority == StatementBasis::Live && !it.value.is_opt_out());
+        live.filter(|it| is_contradicted(&it.value)).map(|it| it.at).max()
+    }
+
     /// Returns all consents and subscriptions.
     pub fn statements(&self) -> impl Iterator<Item = PreferenceStatement> {
         let consents =

@@ -9,8 +9,9 @@ use jiff::Timestamp;
 
 use super::{ContactIntent, CustomerRecipient};
 use crate::confirmation::covers_channel;
+use crate::profile::Consent;
 use crate::reason::{Reason, ReasonCode};
-use crate::suppression::{SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
+use crate::suppression::{BY_ERASURE, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::TopicId;
 
@@ -79,6 +80,11 @@ impl RecipientSuppressions {
         let resubscribed_at = |topic: Option<&TopicId>| {
             self.lifted_at(SuppressionCause::Unsubscribe, &SuppressionScope::Topic(topic?.clone()), channel.kind)
         };
+        let consented_at = || {
+            let consents = person.filter(|person| !person.id.is_visitor())?.profile.consents.values();
+            let granted = consents.filter(|it| it.value == Consent::Granted && it.authority.proves_recipient_action());
+            granted.map(|it| it.at).max()
+        };
 
         let address_since = person.and_then(|person| person.profile.address_since(channel.address_trait()?));
         for entry in self.own.iter().flat_map(|record| &record.entries) {
@@ -89,7 +95,8 @@ impl RecipientSuppressions {
                 SuppressionCause::Unsubscribe => {
                     // A subscription that was made under another address does not count for this one.
                     let subscribed_at = subscribed_at(topic).filter(|at| address_since <= Some(*at));
-                    subscribed_at > Some(entry.at) || resubscribed_at(topic) >= Some(entry.at)
+                    let has_returned = entry.by == BY_ERASURE && consented_at() > Some(entry.at);
+                    subscribed_at > Some(entry.at) || resubscribed_at(topic) >= Some(entry.at) || has_returned
                 }
                 SuppressionCause::Stop | SuppressionCause::Complaint | SuppressionCause::Manual => false,
             };

@@ -65,8 +65,8 @@ pub enum ProviderOutcome {
     Responded {
         /// The HTTP status.
         status: u16,
-        /// The body as parsed JSON, or else as a string.
-        body: Value,
+        /// The body as parsed JSON, or else as a string. `None` if it is too large.
+        body: Option<Value>,
     },
     /// The message may have been accepted: contact was lost between the request and the response.
     Unknown {

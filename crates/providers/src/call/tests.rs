@@ -47,7 +47,7 @@ async fn responses_are_returned_uninterpreted() {
     ] {
         let (host, received) = service(response).await;
         let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/score"))).await;
-        let ProviderOutcome::Responded { status: actual_status, body: actual_body } = outcome else {
+        let ProviderOutcome::Responded { status: actual_status, body: Some(actual_body) } = outcome else {
             panic!("{outcome:?}")
         };
         assert_eq!((actual_status, actual_body.to_string().as_str()), (status, body));
@@ -90,7 +90,7 @@ async fn truncated_and_oversized_responses_are_not_returned() {
     let long = format!("HTTP/1.1 200 OK\r\ncontent-length: 20000\r\n\r\n{}", "a".repeat(20_000));
     let (host, _) = service(long.leak()).await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
-    assert_eq!(outcome, ProviderOutcome::Responded { status: 200, body: Value::Null });
+    assert_eq!(outcome, ProviderOutcome::Responded { status: 200, body: None });
 }
 
 #[tokio::test]

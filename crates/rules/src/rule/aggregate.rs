@@ -6,7 +6,7 @@ use std::fmt;
 use std::ops::Range;
 
 use baton_model::explain::{OperandMismatch, RuleExplanation};
-use baton_model::value::{Value, ValueKind};
+use baton_model::value::{Value, ValueKind, decimal_sum};
 use jiff::Timestamp;
 
 use super::condition::RuleEvaluator;
@@ -214,7 +214,7 @@ fn sum(values: &[Value]) -> Value {
 }
 
 fn float_sum(values: &[Value]) -> f64 {
-    values.iter().filter_map(Value::as_number).sum::<f64>() + 0.0
+    decimal_sum(values.iter().filter_map(Value::as_number))
 }
 
 /// Returns a string that two values share exactly if they are equal. `1` equals `1.0`.

@@ -163,6 +163,14 @@ pub fn customer_ids(
     Ok(all)
 }
 
+/// Counts the pending sign-ups, which are stored like customers until they expire.
+pub fn count_sign_ups(records: &dyn Records) -> Result<usize, ReadRowError> {
+    let before_first = baton_model::confirmation::SIGN_UP_PREFIX.parse().ok();
+    let ids = CustomerIds::new(records, before_first.as_ref());
+    let mut sign_ups = ids.take_while(|id| id.as_ref().map_or(true, CustomerId::is_sign_up));
+    sign_ups.try_fold(0, |count, id| id.map(|_| count + 1))
+}
+
 pub(super) fn pending_key(customer: &CustomerId) -> Bytes {
     key::customer_prefix(RowKind::PendingErasure, customer).into()
 }

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use baton_customer::{
     CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim,
 };
+use baton_model::confirmation::SIGN_UP_ID_PREFIX;
 use baton_model::event::Event;
+use baton_model::text_id::{EventName, MessageId};
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
@@ -34,7 +36,7 @@ pub fn rows_for_customer(
     };
     if customer.needs_attention() {
         let waiting = backlog_events(records, id, backlog(records, id)?)?.into_iter();
-        events.extend(waiting.filter(|waiting| PERMISSION_EVENTS.contains(&waiting.event.name.as_str())));
+        events.extend(waiting.filter(|waiting| is_permission(&waiting.event.name, &waiting.event.message_id)));
     }
     let mut rows: Vec<_> =
         (0..).zip(&events).map(|(number, event)| backlog_event_write(id, number, Some(event))).collect();
@@ -60,8 +62,7 @@ pub fn row_for_log_write(RowWrite { key, value }: &RowWrite) -> Result<Option<Ro
     let malformed = |cause| ReadRowError::row("input", key, cause);
     if RowKind::from_key(key) == Some(RowKind::Backlog) {
         let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
-        return Ok(PERMISSION_EVENTS
-            .contains(&waiting.event.name.as_str())
+        return Ok(is_permission(&waiting.event.name, &waiting.event.message_id)
             .then(|| RowWrite { key: key.clone(), value: Some(value.clone()) }));
     }
     let Some((_, key::CustomerPart::Input(number))) = key::customer_row(key) else { return Ok(None) };
@@ -104,13 +105,19 @@ fn applied_permission_events(
     Ok(events)
 }
 
+/// Whether an event is a permission event, or gives a subscriber the address or the name from the sign-up form.
+fn is_permission(name: &EventName, id: &MessageId) -> bool {
+    PERMISSION_EVENTS.contains(&name.as_str())
+        || (name.as_str() == "identify" && id.as_str().starts_with(SIGN_UP_ID_PREFIX))
+}
+
 fn to_permission_event(input: HistoryRow) -> Option<BacklogEvent> {
     let HistoryInput::Event { event, traits, .. } = input.input else { return None };
     // The replayed event gets a timestamp, with which an undated import could reverse opt-outs. Such imports are
     // therefore replayed only if they are opt-outs themselves.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
     let is_opt_out = matches!(event.properties.text("status"), None | Some("denied" | "unsubscribed"));
-    (PERMISSION_EVENTS.contains(&event.name.as_str()) && (is_opt_out || !is_undated_import)).then(|| {
+    (is_permission(&event.name, &event.message_id) && (is_opt_out || !is_undated_import)).then(|| {
         let replayed = Event {
             message_id: event.message_id.clone(),
             former_message_id: None,

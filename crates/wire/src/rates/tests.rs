@@ -20,6 +20,12 @@ fn rates_divide_by_what_is_known_to_have_arrived() {
         TRACKED,
         "delivered 90/100, bounced 4/100, opened_by_people 20/90, opened_by_machines 10/90, clicked 0/90",
     );
+    // Half of the delivery reports are missing.
+    check(
+        pb::Figures { delivered: 48, opened: 30, ..nothing() },
+        untracked,
+        "delivered 48/100, bounced 4/100, opened 30/96",
+    );
     // The deliveries are only the opens of ignored machines.
     check(
         pb::Figures { delivered: 10, opened: 20, opened_by_people: 20, opened_by_machines: 10, ..nothing() },
@@ -39,6 +45,9 @@ fn rates_divide_by_what_is_known_to_have_arrived() {
     );
     let rejected = pb::Count { name: "address_rejected".to_owned(), count: 3, ..Default::default() };
     check(pb::Figures { still_not_sent: vec![rejected], ..nothing() }, untracked, "not_bounced 99/103, bounced 4/103");
+    // The rejected messages have been retried.
+    let retried = pb::Count { name: "unreachable".to_owned(), count: 3, ..Default::default() };
+    check(pb::Figures { not_sent: vec![retried], ..nothing() }, untracked, "not_bounced 99/103, bounced 4/103");
 }
 
 #[test]

@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use baton_actors::WorkStage;
 use baton_control::clock::ClockVerdict;
+use baton_model::access::ApiKey;
 use baton_model::ids::ShardId;
 use baton_model::number::format_duration;
 use baton_model::plural::agreeing;
 use baton_placement::fitness::{Fitness, SYNC_MAX};
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
 use super::vitals::NodeVitals;
 
 /// Work that has not moved for this long is a problem. An election or a leadership transfer takes much less.
 const STALL_MAX: Duration = Duration::from_secs(10);
 
-const CERTIFICATE_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
+const EXPIRY_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
 const KILL_SWITCH_NOTICE: Duration = Duration::from_hours(1);
 
 /// Each stage with its label in the metrics, what its stall means, and where to look.
@@ -73,10 +74,15 @@ impl NodeVitals {
             }
         }
         let expiry = *self.readiness.certificate_expiry.borrow();
-        if let Some(expiry) = expiry.filter(|expiry| expiry.duration_since(system.now()) < CERTIFICATE_NOTICE) {
-            warnings.push(format!("a certificate in `tls.certificate` is valid only until {expiry}: renew it"));
+        if let Some(expiry) = expiry.filter(|expiry| expiry.duration_since(system.now()) < EXPIRY_NOTICE) {
+            warnings
+                .push(format!("a certificate in `tls.certificate` or `tls.ca` is valid only until {expiry}: renew it"));
+        }
+        if let Some(fault) = &*self.readiness.renewal_fault.borrow() {
+            warnings.push(format!("the new TLS files cannot be used, so the node would not start again: {fault}"));
         }
         if system.leader_term().is_some() {
+            warnings.extend(system.topology().keyring.keys.values().filter_map(|key| expiring_key(key, system.now())));
             let ending = self.kill_switches().into_iter().filter(|(_, left)| *left <= KILL_SWITCH_NOTICE);
             warnings.extend(ending.map(|(scope, left)| {
                 format!(
@@ -125,5 +131,51 @@ impl NodeVitals {
         shards
             .filter_map(|served| Some((served.shard, now.since(*served.handle.status().stalled_since.get(&stage)?))))
             .collect()
+    }
+}
+
+/// Warns about a key that is in use, from shortly before its expiry until as long after it. A key that was issued for a
+/// short time gets a third of that time as its notice.
+fn expiring_key(key: &ApiKey, now: Timestamp) -> Option<String> {
+    let expiry = key.expires_at?;
+    let notice = EXPIRY_NOTICE.min(expiry.duration_since(key.issued_at) / 3);
+    let is_in_use = now.duration_since(key.last_used?) < 2 * EXPIRY_NOTICE;
+    (is_in_use && expiry.duration_since(now).abs() < notice).then(|| {
+        let verb = if expiry > now { "expires" } else { "expired" };
+        format!("the API key `{}` is in use, and {verb} at {expiry:.0}: replace it, or revoke it", key.name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_in_use_has_a_warning_around_its_expiry() {
+        let day = |number: i64| Timestamp::UNIX_EPOCH + SignedDuration::from_hours(24 * number);
+        for (lifetime, last_used, now, expected) in [
+            (90, Some(70), 70, None),
+            (90, Some(77), 77, Some("expires")),
+            (90, Some(89), 91, Some("expired")),
+            (90, Some(89), 110, None),
+            (90, Some(1), 80, None),
+            (90, None, 80, None),
+            (6, Some(1), 1, None),
+            (6, Some(5), 5, Some("expires")),
+        ] {
+            let key = ApiKey {
+                name: "shop".parse().unwrap(),
+                roles: Vec::new(),
+                hash: baton_model::access::KeyHash(Vec::new()),
+                previous: None,
+                issued_at: day(0),
+                expires_at: Some(day(lifetime)),
+                rate: None,
+                last_used: last_used.map(day),
+                browser: None,
+            };
+            let warning = expiring_key(&key, day(now));
+            assert_eq!(warning.as_ref().and_then(|text| text.split(' ').nth(8)), expected, "{warning:?}");
+        }
     }
 }

@@ -43,6 +43,8 @@ pub struct NodeReadiness {
     pub(super) certificate_expiry: watch::Sender<Option<Timestamp>>,
     /// Why other nodes reject this node's certificate, if they do.
     certificate_fault: watch::Sender<Option<String>>,
+    /// Why the files that were to replace this node's certificate cannot be used, if so.
+    pub(super) renewal_fault: watch::Sender<Option<String>>,
 }
 
 impl NodeReadiness {
@@ -65,6 +67,7 @@ impl NodeReadiness {
             fitness: watch::Sender::new((Fitness::Excluded, NodeCondition::default())),
             certificate_expiry: watch::Sender::default(),
             certificate_fault: watch::Sender::default(),
+            renewal_fault: watch::Sender::default(),
         }))
     }
 
@@ -94,6 +97,11 @@ impl NodeReadiness {
     pub fn set_certificate(&self, expiry: Option<Timestamp>, fault: Option<String>) {
         self.certificate_expiry.send_replace(expiry);
         self.certificate_fault.send_replace(fault);
+    }
+
+    /// Records why the changed files of this node's certificate cannot be used, or `None` if they can.
+    pub fn set_renewal_fault(&self, fault: Option<String>) {
+        self.renewal_fault.send_replace(fault);
     }
 
     /// This node's fitness to lead and the measurements behind it, as they change.

@@ -1,17 +1,22 @@
-//! What an erasure reads from the suppression list: the records to conceal, and the opt-outs that follow the person if
-//! they return.
+//! What an erasure needs from the suppression list: the records to conceal, and the opt-outs that must apply if the
+//! person returns, under their own id or another.
 
 use baton_control::suppression::BY_ERASURE;
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::erasure::{HashedAddress, RetainedState, Tombstone};
+use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState, Tombstone};
+use baton_model::format::DataFormat;
+use baton_model::identity::IdentityStatus;
 use baton_model::permission::CustomerRecipient;
-use baton_model::profile::{Profile, Subscription};
-use baton_model::suppression::{CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionScope};
-use baton_model::taxonomy::ChannelKind;
+use baton_model::profile::{ALL_TOPICS, Consent, Profile, Subscription};
+use baton_model::suppression::{
+    CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionScope,
+};
+use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::suppression_list::{ListKey, record};
+use jiff::Timestamp;
 
 use super::inventory::ErasureInventory;
 use crate::customers::CustomerService;
@@ -74,6 +79,44 @@ impl CustomerService {
         Ok(kept)
     }
 
+    /// Returns the opt-outs that only the profile has, each with the key of an address that only this customer has. On
+    /// the list, they also apply if a file or a shop names the person by another id. They get the time of the erasure,
+    /// so that no earlier opt-in reverses them.
+    pub(super) async fn unlisted_opt_outs(
+        &self,
+        id: &CustomerId,
+        profile: &Profile,
+        addresses: &[HashedAddress],
+        at: Timestamp,
+    ) -> Result<Vec<(u128, RetainedOptOut)>, ClusterError> {
+        let scopes = refused_scopes(profile);
+        let owns_addresses = !id.is_visitor() && profile.identity != IdentityStatus::Unverified;
+        if scopes.is_empty() || !owns_addresses || self.system.format() < DataFormat::SUBSCRIBERS {
+            return Ok(Vec::new());
+        }
+        let hasher = self.list.hasher()?;
+        let own = |kind| {
+            let address = self.list.destination_of(&Channel::placeholder(kind), &profile.trusted())?.address;
+            Some((hasher.address(kind, &address.text).0, to_lookup_address(&address)?))
+        };
+        let (keys, lookups): (Vec<_>, Vec<_>) =
+            [ChannelKind::Email, ChannelKind::Sms].into_iter().filter_map(own).unzip();
+        let holders = Box::pin(self.find_all(lookups)).await.map_err(ClusterError::unavailable)?;
+        let mut unlisted = Vec::new();
+        for (key, holders) in keys.into_iter().zip(holders) {
+            let Some(address) = addresses.iter().find(|address| address.key == key) else { continue };
+            if holders.identified().any(|holder| holder != id) {
+                continue;
+            }
+            let cause = SuppressionCause::Unsubscribe;
+            let is_listed =
+                |scope: &SuppressionScope| address.opt_outs.iter().any(|it| it.cause == cause && it.scope == *scope);
+            let missing = scopes.iter().filter(|scope| !is_listed(scope));
+            unlisted.extend(missing.map(|scope| (key, RetainedOptOut { cause, scope: scope.clone(), at })));
+        }
+        Ok(unlisted)
+    }
+
     /// The keys of the listed addresses that another customer has too. Exports of the list must keep that customer's
     /// opt-outs.
     pub(super) async fn shared_addresses(
@@ -97,6 +140,26 @@ impl CustomerService {
             keys.into_iter().zip(holders).filter(|(_, holders)| holders.0.iter().any(|holder| holder != customer));
         Ok(shared.map(|(key, _)| key).collect())
     }
+}
+
+/// Adds each opt-out to the address that has its key.
+pub(super) fn add_opt_outs(addresses: &mut [HashedAddress], opt_outs: &[(u128, RetainedOptOut)]) {
+    for address in addresses {
+        let own = opt_outs.iter().filter(|(key, _)| *key == address.key);
+        address.opt_outs.extend(own.map(|(_, opt_out)| opt_out.clone()));
+    }
+}
+
+/// Returns what a profile has opted out of. The list knows no purposes, so it can express a withdrawn consent only if
+/// no other remains.
+fn refused_scopes(profile: &Profile) -> Vec<SuppressionScope> {
+    let has = |wanted: Consent| profile.consents.values().any(|stated| stated.value == wanted);
+    let left = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
+    let topics: Vec<_> = left.map(|(topic, _)| topic).collect();
+    if (has(Consent::Denied) && !has(Consent::Granted)) || topics.iter().any(|topic| topic.as_str() == ALL_TOPICS) {
+        return vec![SuppressionScope::Marketing];
+    }
+    topics.into_iter().cloned().map(SuppressionScope::Topic).collect()
 }
 
 /// Converts an address to the form in the customer index. Chat ids are not indexed.

@@ -46,7 +46,7 @@ pub(super) fn render(view: &HomeView, days: &[pb::SegmentDay]) -> Markup {
                     }
                 }
             }
-            small { (number(joined)) " joined, " (number(left)) " left" }
+            small { (number(joined)) " joined, " (number(left)) " left. The total includes addresses on the suppression list." }
             @let summary = format!("Subscribers by day, from {} to {}", number(first.members), number(last.members));
             (plot::curve(&summary, &points, |members| decimal(members, 0)))
         } @else { p { b.large { (number(view.totals.customers)) } } }

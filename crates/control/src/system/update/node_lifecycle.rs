@@ -31,7 +31,23 @@ impl TopologyUpdate {
         }
         let observed = self.topology.complete_observed(self.observed.clone());
         observed.may_stop(node).map_err(|risk| refused(describe_quorum_risk(node, &risk)))?;
+        for shard in self.topology.shards.keys() {
+            let planned: Vec<_> = self.topology.planned_replicas(*shard).iter().map(|placed| placed.node).collect();
+            if let Some(other) = self.other_in_maintenance(&planned, node).filter(|_| planned.contains(&node)) {
+                return Err(refused(format!(
+                    "shard {shard} would lose quorum without node {node} once its move has finished, because node \
+                     {other} is in maintenance: end that first, or cancel the move"
+                )));
+            }
+        }
         self.set_restriction(node, Some(NodeRestriction::Maintenance), by, reason)
+    }
+
+    /// Returns a node in maintenance among a shard's `replicas`, other than `node`. As in `may_stop`, a shard with fewer
+    /// than three replicas needs them all anyway.
+    pub(super) fn other_in_maintenance(&self, replicas: &[NodeId], node: NodeId) -> Option<NodeId> {
+        let is_away = |other: &NodeId| *other != node && self.restriction(*other) == Some(NodeRestriction::Maintenance);
+        replicas.iter().copied().find(is_away).filter(|_| replicas.len() > 2)
     }
 
     /// Lets a node lead again. Does nothing if the node came back with a new disk, because it is then replaced by a new

@@ -190,6 +190,20 @@ fn requests_that_would_cost_a_quorum_are_refused() {
 }
 
 #[test]
+fn a_move_cannot_put_two_replicas_into_maintenance() {
+    let mut update = cluster();
+    // Nodes 2 and 4 share no group.
+    update.topology.shards.retain(|shard, _| *shard == SHARD);
+    update.observed.voters.clear();
+    update.begin_maintenance(NodeId(2), "ada", "").unwrap();
+    update.begin_maintenance(NodeId(4), "ada", "").unwrap();
+    assert_refused(update.begin_move(&move_request(3, 4)), "nodes 2 and 4 are both in maintenance");
+    update.end_maintenance(NodeId(4)).unwrap();
+    update.begin_move(&move_request(3, 4)).unwrap();
+    assert_refused(update.begin_maintenance(NodeId(4), "ada", ""), "once its move has finished");
+}
+
+#[test]
 fn changed_zone_and_capacity_are_stored_and_audited_once() {
     let mut update = cluster();
     let configured = AdvertisedConfig { grpc_address: "node-2:7400".to_owned(), zone: "b".to_owned(), capacity: 2 };

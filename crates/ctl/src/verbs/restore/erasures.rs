@@ -15,13 +15,14 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use tokio::time::{sleep, timeout};
 
+use super::newer::newer_backups;
 use super::pieces::PieceSender;
 use super::{ACTIVE_WAIT_MAX, POLL_INTERVAL};
 use crate::backup::IdentityArgs;
 use crate::verbs::erasure;
 use crate::verbs::paging::Pages;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
-use baton_backup::series::{self, SeriesEntry};
+use baton_backup::series;
 use baton_backup::{BackupManifest, CompleteBackup, S3Config, StoreAddress, StoreDirectory};
 
 /// The most bytes of records in one request.
@@ -111,25 +112,6 @@ impl ErasureOptions {
         }
         Ok(erasures)
     }
-}
-
-/// The backups next to this one that were taken after it, newest first.
-async fn newer_backups(
-    than: &CompleteBackup,
-    server: &S3Config,
-) -> Result<Vec<Result<CompleteBackup, CliError>>, CliError> {
-    let Some(parent) = series::parent(than.location.address()) else { return Ok(Vec::new()) };
-    let location = StoreDirectory::open(&parent, server).await?;
-    let whole = |SeriesEntry { name, manifest }| {
-        manifest
-            .map(|it| Some(CompleteBackup { location: location.subdirectory(&name), manifest: it? }))
-            .map_err(CliError::from)
-            .transpose()
-    };
-    let is_newer = |backup: &Result<CompleteBackup, CliError>| {
-        !backup.as_ref().is_ok_and(|backup| backup.manifest.id == than.manifest.id)
-    };
-    Ok(series::list_entries(&location).await?.into_iter().filter_map(whole).take_while(is_newer).collect())
 }
 
 impl ErasuresToRepeat {

@@ -2,7 +2,8 @@
 
 use baton_backup::archive::{ArchiveContents, ClusterArchive};
 use baton_backup::{
-    AgeIdentities, BackupManifest, BackupPart, CompleteBackup, Inventory, PieceStream, StoreDirectory, StoredSettings,
+    AgeIdentities, BackupManifest, BackupPart, CompleteBackup, Inventory, PieceStream, S3Config, StoreDirectory,
+    StoredSettings,
 };
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
@@ -10,6 +11,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 
 use super::RestoreArgs;
 use super::choice::{self, RestoreChoice};
+use super::newer::NewerBackup;
 use crate::verbs::backup::{archive, bar};
 use crate::{CliError, CliExit};
 
@@ -20,6 +22,8 @@ pub(super) struct RestoreInput {
     /// The backup or, for an archive, the equivalent backup.
     pub backup: CompleteBackup,
     pub supplement: Option<CompleteBackup>,
+    /// A later backup of the same cluster, whose suppression list and keys apply.
+    pub newer: Option<NewerBackup>,
     pub archive: Option<ArchiveContents>,
     pub source: admin::RestoreSource,
     identities: AgeIdentities,
@@ -29,10 +33,11 @@ impl RestoreArgs {
     pub(super) async fn open(
         &self,
         location: StoreDirectory,
+        server: &S3Config,
         target: &admin::Cluster,
     ) -> Result<RestoreInput, CliError> {
         let mut input = match choice::choose(&Inventory::read(location).await?, &target.id)? {
-            RestoreChoice::Backup(backup) => self.open_backup(*backup, target).await?,
+            RestoreChoice::Backup(backup) => self.open_backup(*backup, server, target).await?,
             RestoreChoice::Archive(archive) => self.open_archive(archive, target).await?,
         };
         input.source.rehearsal = self.rehearsal;
@@ -40,7 +45,12 @@ impl RestoreArgs {
         Ok(input)
     }
 
-    async fn open_backup(&self, backup: CompleteBackup, target: &admin::Cluster) -> Result<RestoreInput, CliError> {
+    async fn open_backup(
+        &self,
+        backup: CompleteBackup,
+        server: &S3Config,
+        target: &admin::Cluster,
+    ) -> Result<RestoreInput, CliError> {
         let identities = self.identity.open(&backup.location, backup.manifest.sample()).await?;
         let mut source = admin::RestoreSource::default();
         if target.restore_wait() == admin::RestoreWait::Requested {
@@ -48,7 +58,8 @@ impl RestoreArgs {
             // A broadcast of this version may not have reached all customers yet.
             source.unadopted_version = backup.manifest.definitions_version();
         }
-        Ok(RestoreInput { supplement: backup.supplement().await?, backup, archive: None, source, identities })
+        let newer = NewerBackup::find(&backup, &self.identity, server, target.format).await;
+        Ok(RestoreInput { supplement: backup.supplement().await?, newer, backup, archive: None, source, identities })
     }
 
     async fn open_archive(&self, archive: ClusterArchive, target: &admin::Cluster) -> Result<RestoreInput, CliError> {
@@ -81,6 +92,7 @@ impl RestoreArgs {
         Ok(RestoreInput {
             backup,
             supplement: None,
+            newer: None,
             archive: Some(contents),
             source,
             identities: AgeIdentities::default(),
@@ -125,7 +137,7 @@ impl RestoreInput {
     /// The newest keys, so that a key which was revoked before the supplement stays revoked.
     pub fn keys(&self, part: &BackupPart) -> PieceStream<'_> {
         let of_backup = self.newest(|manifest| manifest.keys.as_ref()).filter(|_| self.archive.is_none());
-        of_backup.unwrap_or_else(|| self.pieces(part))
+        self.newer.as_ref().and_then(NewerBackup::keys).or(of_backup).unwrap_or_else(|| self.pieces(part))
     }
 
     fn newest(&self, part: fn(&BackupManifest) -> Option<&BackupPart>) -> Option<PieceStream<'_>> {
@@ -145,11 +157,11 @@ impl RestoreInput {
         if let Some((contents, shard)) = self.archive.as_ref().zip(part.shard) {
             return contents.supplement_to(shard);
         }
-        let Some(CompleteBackup { location, manifest }) = &self.supplement else {
-            return stream::empty().boxed_local();
-        };
+        let newer = self.newer.as_ref().filter(|_| part.shard.is_none());
+        let later = stream::iter(newer).flat_map(NewerBackup::suppression_list);
+        let Some(CompleteBackup { location, manifest }) = &self.supplement else { return later.boxed_local() };
         let files = manifest.parts.iter().filter(|added| added.shard == part.shard).flat_map(BackupPart::files);
-        location.pieces(files.collect(), &self.identities)
+        location.pieces(files.collect(), &self.identities).chain(later).boxed_local()
     }
 
     /// Fails if a backup is damaged. In a bucket only the sizes are checked, because its files are verified while they

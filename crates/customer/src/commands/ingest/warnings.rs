@@ -144,6 +144,7 @@ fn is_intended(journey: &Journey, code: ReasonCode) -> bool {
         | ReasonCode::StepBudget => false,
         ReasonCode::EntryWhere | ReasonCode::NotValid | ReasonCode::Holdout => true,
         ReasonCode::AlreadyLive if journey.reentry.on_duplicate_key == OnDuplicateKey::Update => true,
+        ReasonCode::AlreadyLive if journey.category == Category::Service => !journey.is_plain_notice(),
         _ => journey.category != Category::Transactional,
     }
 }
@@ -194,8 +195,8 @@ pub(super) fn reused_id(turn: &Turn<'_>, event: &Event) -> Option<EventWarning> 
     Some(EventWarning::new(EventWarning::ID_REUSED, "message_id", message))
 }
 
-/// Returns a warning if the event is from a guest (another person in the customer's browser), or is an opt-in that an
-/// opt-out overrules.
+/// Returns a warning if the event is from a guest (another person in the customer's browser), or is a statement that
+/// the opposite one overrules.
 pub(super) fn no_effect(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Option<EventWarning> {
     if provenance.is_guest() {
         let message = "the address is not that of the customer who signed in under this anonymous id, so it is used \
@@ -203,5 +204,13 @@ pub(super) fn no_effect(turn: &Turn<'_>, event: &Event, provenance: &Provenance)
         return Some(EventWarning::new("guest", "traits", message.to_owned()));
     }
     let preference = profile::statement_of(event, turn.at).ok()??.value;
-    (!preference.is_opt_out() && turn.state.profile.has_opted_out(&preference)).then(EventWarning::opt_out_kept)
+    match (preference.is_opt_out(), turn.state.profile.has_opted_out(&preference)) {
+        (false, true) => Some(EventWarning::opt_out_kept()),
+        (true, false) if !profile::is_backfill(event) => {
+            let message = "the recipient has opted in since this time, so the opt-in stays: omit `timestamp` if the \
+                           opt-out is new";
+            Some(EventWarning::new("opt_in_kept", "timestamp", message.to_owned()))
+        }
+        _ => None,
+    }
 }

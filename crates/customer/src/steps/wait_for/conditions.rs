@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_journey::step::StepIndex;
-use baton_journey::step::wait_for::{WaitBranch, WaitCondition, WaitEdge};
+use baton_journey::step::wait_for::{OnRepeat, WaitBranch, WaitCondition, WaitEdge};
 use baton_model::decision::CheckRecord;
 use baton_model::history::StoredEvent;
 use baton_model::send::{MessageStatus, OutboundMessage};
@@ -13,7 +13,7 @@ use baton_rules::Rule;
 use jiff::Timestamp;
 
 use crate::phases::pass::changed_facts::ChangedFacts;
-use crate::phases::{event_order, patterns};
+use crate::phases::{digest_items, event_order, patterns};
 use crate::steps::StepVisit;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
@@ -96,6 +96,14 @@ pub(super) fn is_satisfied(
         WaitCondition::Event(pattern) => {
             let key = turn.enrolment(step_visit.id).and_then(|enrolment| enrolment.key.clone());
             return input.event.is_some_and(|event| {
+                let ends_wait_of_item =
+                    pattern.match_key && event.name == pattern.event && branch.on_repeat != OnRepeat::Reset;
+                if ends_wait_of_item
+                    && let Some(is_last) =
+                        digest_items::apply_event(turn, step_visit.journey, step_visit.id, pattern, event)
+                {
+                    return is_last;
+                }
                 patterns::matches(turn, pattern, step_visit.journey, step_visit.id, key.as_ref(), event)
                     && !(pattern.match_key && event_order::predates(turn, event, step_visit.id))
             });

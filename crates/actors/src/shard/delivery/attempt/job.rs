@@ -363,8 +363,8 @@ fn attempt_result(result: courier::AttemptReport) -> AttemptResult {
         }
         ProviderOutcome::Responded { status, body } => {
             let status = Value::from(i64::from(status));
-            let response = [("status".to_owned(), status), ("body".to_owned(), body)];
-            AttemptOutcome::Responded(response.into_iter().collect())
+            let body = body.map(|body| ("body".to_owned(), body));
+            AttemptOutcome::Responded([("status".to_owned(), status)].into_iter().chain(body).collect())
         }
         ProviderOutcome::FailedPermanently { reason } => AttemptOutcome::Refused(provider_reason(reason)),
         ProviderOutcome::InvalidAddress { reason } => {
