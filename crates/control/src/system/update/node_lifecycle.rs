@@ -43,8 +43,8 @@ impl TopologyUpdate {
         self.set_restriction(node, Some(NodeRestriction::Maintenance), by, reason)
     }
 
-    /// Returns a node in maintenance among a shard's `replicas`, other than `node`. As in `may_stop`, a shard with fewer
-    /// than three replicas needs them all anyway.
+    /// Returns a node in maintenance among a shard's `replicas`, other than `node`. As in `may_stop`, a shard with
+    /// fewer than three replicas needs them all anyway.
     pub(super) fn other_in_maintenance(&self, replicas: &[NodeId], node: NodeId) -> Option<NodeId> {
         let is_away = |other: &NodeId| *other != node && self.restriction(*other) == Some(NodeRestriction::Maintenance);
         replicas.iter().copied().find(is_away).filter(|_| replicas.len() > 2)
