@@ -43,8 +43,8 @@ impl ContactService {
 
     /// Applies each contact to its customer, and returns the number of new entries of the suppression list.
     ///
-    /// A new id that absorbs a subscriber only claims the address. Its row updates the subscriber, so that it is compared
-    /// with the traits and the consent that the merged customer will have.
+    /// A new id that absorbs a subscriber only claims the address. Its row updates the subscriber, so that it is
+    /// compared with the traits and the consent that the merged customer will have.
     pub(super) async fn update_customers(
         &self,
         matches: &mut [ContactMatch],
