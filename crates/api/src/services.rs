@@ -22,6 +22,7 @@ use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_jobs::conversations::ConversationHealth;
+use baton_jobs::earlier_erasures::EarlierErasures;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_jobs::feed::{ChangeFeed, FeedLeaderState};
 use baton_jobs::models::ModelFitter;
@@ -159,6 +160,7 @@ impl NodeApi {
             Arc::new(self.customers(port)).shortened_retention_job(),
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
+            Arc::new(EarlierErasures { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             self.reviewer().job(Box::new(self.proposals(port))),
             self.syncs().job(runner),
             FanOutRunner::job(self.fan_outs(), self.internal_client()),
