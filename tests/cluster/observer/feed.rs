@@ -59,9 +59,11 @@ impl TestFeedConsumer {
     pub(super) async fn violations(self, campaign: &TestCampaign) -> Vec<String> {
         let end = Instant::now() + CAMPAIGN_MAX / 4;
         loop {
+            // On a busy machine one comparison can outlast the whole wait, so the last one must begin after it.
+            let is_last = Instant::now() > end;
             let copy = self.copy.lock().unwrap().clone();
             let violations = copy.compare(&campaign.client).await;
-            if violations.is_empty() || Instant::now() > end {
+            if violations.is_empty() || is_last {
                 return violations;
             }
         }
