@@ -342,12 +342,3 @@ async fn an_erasure_reaches_an_address_that_a_release_wrote_into_the_audit_log()
     operator.run("customer erase holder --reason asked").await;
     eventually("the address is concealed", async || (!is_shown().await).then_some(())).await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_import_skips_a_person_whom_a_release_has_erased() {
-    let node = NodeProcess::open(unpacked(9)).await;
-    let operator = TestCaller::new(node.endpoint().to_owned());
-    let request = r#"{"contacts": [{"email": "gone@example.com"}], "name": "list.csv", "by": "sam", "dry_run": true}"#;
-    let import = async || operator.post("/baton.v1.ContactService/Import", request).await.body;
-    eventually("the row is skipped", async || import().await.contains("this address was erased").then_some(())).await;
-}

@@ -26,6 +26,9 @@ use super::{PassReport, SyncRunner, SyncedList, error_text};
 /// The pause before a segment that was being built is read again.
 const BUILDING_WAIT: Duration = Duration::from_secs(2);
 
+/// A former list whose brake waits for its successor spends at most about a twentieth of its time on checking that.
+const BRAKED_PAUSE_FACTOR: u32 = 20;
+
 /// The most rows of one Raft entry. An opt-out may have to wait for it.
 const ROWS_MAX: usize = 1_000;
 
@@ -188,6 +191,9 @@ impl SyncPass<'_> {
             Duration::ZERO
         } else if brake == BrakeState::Waiting {
             every.min(BUILDING_WAIT + before.check_time)
+        } else if brake != BrakeState::Open && self.list.successor.is_some() {
+            // The successor may have failed only once, and nothing wakes this list when it fills up.
+            every.min(BUILDING_WAIT + before.check_time * BRAKED_PAUSE_FACTOR)
         } else {
             every
         }))
