@@ -5,7 +5,8 @@
 //! An *unsigned* value came from a browser event that anyone could have sent.
 
 use baton_governance::{EventTrust, Provenance, destination};
-use baton_model::event::{Event, EventKind};
+use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{is_from_visitor, merged_from};
 use baton_model::ids::EnrolmentId;
@@ -31,7 +32,10 @@ const GUEST_SESSION: SignedDuration = SignedDuration::from_hours(24);
 /// Returns the provenance of a client's event. Call it before the event changes the profile.
 pub(crate) fn for_incoming_event(turn: &Turn<'_>, event: &Event) -> Provenance {
     let mut provenance = Provenance::default();
-    if profile::is_undated_import(event, turn.at) {
+    let is_no_reply = event.name.as_str() == MESSAGE_RECEIVED
+        && turn.supports(DataFormat::RECEIVED_MESSAGES)
+        && !is_own_reply(&event.properties);
+    if is_no_reply || profile::is_undated_import(event, turn.at) {
         provenance.acted_at = Some(Provenance::NEVER);
     }
     if !event.traits.is_empty() && event.kind != EventKind::Group && !is_unsigned(event) {
@@ -89,6 +93,11 @@ pub(crate) fn is_same_person(turn: &Turn<'_>, other: &Profile) -> bool {
 pub(crate) fn for_guest(turn: &Turn<'_>, visitor: CustomerId, all: &Fields) -> Provenance {
     let traits = if weight(all) <= GUEST_TRAITS_WEIGHT_MAX { all.clone() } else { addresses(turn, all) };
     Provenance { traits, trust: EventTrust::Guest(visitor), ..Provenance::default() }
+}
+
+/// Whether a received message can reverse an opt-out, because a person has written it and it is not an opt-out itself.
+pub(crate) fn is_own_reply(properties: &EncodedFields) -> bool {
+    !properties.contains("automatic") && !matches!(properties.text("keyword"), Some("stop" | "stop_marketing"))
 }
 
 /// Returns the provenance of a segment change. It counts as an act of the recipient only if their event caused it.

@@ -25,7 +25,7 @@ use crate::profile::consent;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
-use crate::{Enrolment, TimerKey, WaitState};
+use crate::{Enrolment, TimerKey, WaitState, provenance};
 use conditions::WaitEvaluation;
 
 /// Starts waiting, unless a condition is already met or the timeout has passed.
@@ -190,10 +190,7 @@ fn replied_at(
     }
     let event = event.filter(|event| turn.provenance_of(event).trust == EventTrust::Customer)?;
     let is_reply = match event.name.as_str() {
-        MESSAGE_RECEIVED => {
-            !event.properties.contains("automatic")
-                && !matches!(event.properties.text("keyword"), Some("stop" | "stop_marketing"))
-        }
+        MESSAGE_RECEIVED => provenance::is_own_reply(&event.properties),
         SURVEY_ANSWERED => true,
         consent::CHANGED => event.properties.text("status") == Some("granted"),
         _ => false,
