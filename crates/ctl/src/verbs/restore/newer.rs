@@ -18,7 +18,10 @@ pub(super) struct NewerBackup {
 impl NewerBackup {
     /// Returns the newest one of the same cluster that a cluster with this data format can use.
     pub async fn find(than: &CompleteBackup, identity: &IdentityArgs, server: &S3Config, format: u32) -> Option<Self> {
-        for backup in newer_backups(than, server).await.ok()?.into_iter().flatten() {
+        // If the restored backup was renamed, its position among the others says nothing.
+        let taken_at = |it: &CompleteBackup| (it.manifest.time, it.manifest.parts.iter().map(|part| part.at).max());
+        let others = newer_backups(than, server).await.ok()?.into_iter().flatten();
+        for backup in others.filter(|other| taken_at(other) >= taken_at(than)) {
             let manifest = &backup.manifest;
             if manifest.cluster != than.manifest.cluster || manifest.is_blank() || manifest.rows_format > format {
                 continue;
