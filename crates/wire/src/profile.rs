@@ -68,6 +68,12 @@ pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, StatedFact<Su
     customer.subscriptions.iter().filter_map(stated).collect()
 }
 
+/// Returns whether the customer has denied a purpose, and has granted none.
+pub fn has_withdrawn_consent(customer: &pb::Customer) -> bool {
+    let denied = consent_name(Consent::Denied);
+    !customer.consents.is_empty() && customer.consents.iter().all(|stated| stated.value == denied)
+}
+
 /// Returns the addresses that the customer used to have.
 pub fn former_addresses(customer: &pb::Customer) -> Vec<FormerAddress> {
     let parse = |former: &pb::FormerAddress| {

@@ -187,5 +187,6 @@ async fn a_later_export_follows_customers_and_keeps_their_corrections() {
     );
     assert_eq!(recipients(&shop.newsletter("hello").await), ["a@new.org", "d@x.org"]);
     shop.caller.run("customer erase a --reason asked").await;
-    assert_eq!(import("a@x.org,,").await["created"], 1, "an erasure forgets former addresses too");
+    let report = import("a@x.org,yes,A").await;
+    assert!(report["created"] == 0 && report.to_string().contains("was erased"), "{report}");
 }

@@ -98,8 +98,14 @@ async fn an_address_is_not_erased_as_an_id_and_is_concealed_with_its_last_holder
     let refusal = shop.operator.try_run("customer erase shared@example.org --reason asked").await.unwrap_err();
     assert!(refusal.contains("is the address of ada, twin"), "{refusal}");
 
-    let request = json!({"customer_id": "shared@example.org", "by": "sam", "reason": "asked"}).to_string();
-    assert!(shop.operator.post("/baton.v1.CustomerService/Erase", &request).await.body.contains("ada, twin"));
+    shop.ingest(["old@example.org", "new@example.org"].map(|email| traits("moved", &json!({"email": email})))).await;
+    let refusal = shop.operator.try_run("customer erase old@example.org --reason asked").await.unwrap_err();
+    assert!(refusal.contains("is the address of moved"), "{refusal}");
+
+    for (address, holders) in [("shared@example.org", "ada, twin"), ("old@example.org", "moved")] {
+        let request = json!({"customer_id": address, "by": "sam", "reason": "asked"}).to_string();
+        assert!(shop.operator.post("/baton.v1.CustomerService/Erase", &request).await.body.contains(holders));
+    }
 
     for (customer, is_readable) in [("twin", true), ("ada", false)] {
         shop.operator.run(&format!("customer erase {customer} --reason asked")).await;
@@ -150,4 +156,46 @@ async fn a_customer_with_corrupt_rows_can_be_erased() {
     shop.operator.run("customer erase zq-ada --reason asked").await;
     shop.operator.run("cluster scrub --wait").await;
     assert_eq!(files_with(&data, &["zq-ada"]), Vec::<PathBuf>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_outlasts_an_erasure_wherever_it_was_stored() {
+    let shop = RecipientFixture::start("").await;
+    for case in ["moved", "twice", "removed", "household"] {
+        let email = format!("{case}@example.org");
+        let address = |customer: &str, email| traits(customer, &json!({"email": email}));
+        let twin = format!("{case}-twin");
+        if case == "moved" {
+            shop.ingest([address(case, Some("old@example.org")), consent(case, "granted")]).await;
+            shop.operator.run("suppression add old@example.org --scope marketing --reason objection").await;
+            shop.ingest([address(case, Some(&email))]).await;
+        } else {
+            shop.ingest([address(case, Some(&email)), consent(case, "denied")]).await;
+        }
+        match case {
+            "twice" => shop.ingest([address(&twin, Some(&email))]).await,
+            "household" => shop.ingest([address(&twin, Some(&email)), consent(&twin, "granted")]).await,
+            "removed" => shop.ingest([address(case, None)]).await,
+            _ => Vec::new(),
+        };
+        shop.erase(case).await;
+        if case == "household" {
+            assert_eq!(shop.trigger(&twin, "offer-email").await.len(), 1);
+            continue;
+        }
+        shop.erase(&twin).await;
+        let new_id = format!("{case}-again");
+        shop.import_subscriber(&email, &new_id).await;
+        assert!(shop.trigger(&new_id, "offer-email").await.is_empty(), "{case}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_skips_the_former_address_of_an_erased_customer() {
+    let shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    shop.ingest([traits("ada", &json!({"email": "new@example.org"}))]).await;
+    shop.erase("ada").await;
+    let result = shop.import_subscriber("ada@example.org", "").await;
+    assert!(result["problem"].as_str().is_some_and(|problem| problem.contains("was erased")), "{result}");
 }

@@ -250,3 +250,16 @@ async fn only_the_owner_of_an_address_reverses_its_opt_out() {
     let earlier = pb::Event { timestamp: "2020-01-01T00:00:00Z".to_owned(), ..consent("other", "denied") };
     assert_eq!(shop.ingest([earlier]).await, ["opt_in_kept"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_spares_a_subscriber_who_took_over_a_former_address() {
+    let shop = RecipientFixture::start(FORM).await;
+    shop.sign_up("own@example.org").await;
+    let emails = ["typo@example.org", "own@example.org", "jon@example.org"];
+    shop.ingest(emails.map(|email| traits("jon", &json!({"email": email})))).await;
+    shop.sign_up("typo@example.org").await;
+    shop.ingest([subscription("jon", "offers", "unsubscribed")]).await;
+    let gets_offers = async |id| !shop.trigger(id, "offer-email").await.is_empty();
+    eventually("Jon's subscription ends", async || (!gets_offers("own@example.org").await).then_some(())).await;
+    assert!(gets_offers("typo@example.org").await);
+}

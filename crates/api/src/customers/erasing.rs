@@ -24,12 +24,13 @@ use baton_model::value::Fields;
 use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
 use baton_rpc::request::{invalid_field, validate_reason};
 use baton_rpc::status::RpcError;
 use baton_storage::records::suppression_list::is_copied;
-use baton_storage::records::{backlog, backlog_events, erasures, identity_of, is_known_customer};
+use baton_storage::records::{HolderFilter, backlog, backlog_events, erasures, identity_of, is_known_customer};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use jiff::{SignedDuration, Timestamp};
@@ -39,6 +40,7 @@ use tonic::{Code, Request};
 use self::inventory::ErasureInventory;
 use self::list::add_opt_outs;
 use super::CustomerService;
+use super::addresses::INTERNAL_CALL_MAX;
 
 /// How often, and how many times, a call checks whether the opt-outs of an older data format have been copied to the
 /// suppression list.
@@ -110,8 +112,8 @@ impl CustomerService {
         Ok(())
     }
 
-    /// Rejects an id that is really another customer's address. Erasing it would give a receipt while that customer
-    /// remains.
+    /// Rejects an id that is really another customer's current or former address. Erasing it would give a receipt while
+    /// that customer remains.
     async fn refuse_address(&self, customer: &CustomerId) -> Result<(), RpcError> {
         let address = match customer.as_str() {
             email if email.contains('@') => LookupAddress::new(AddressKind::Email, email),
@@ -124,7 +126,8 @@ impl CustomerService {
         {
             return Ok(());
         }
-        let holders = self.find_all(Vec::from_iter(address)).await.map_err(ClusterError::unavailable)?;
+        let filter = HolderFilter { include_former: true, skip_unverified: false };
+        let holders = self.holders(&Vec::from_iter(address), filter, CallDeadline::after(INTERNAL_CALL_MAX)).await?;
         let ids: Vec<&str> = holders.iter().flat_map(|holders| &holders.0).map(CustomerId::as_str).collect();
         if ids.is_empty() {
             return Ok(());
@@ -199,8 +202,9 @@ impl CustomerService {
             return Ok(found.response);
         }
         let now = to_millis(self.clock.now());
+        Box::pin(self.restore_removed_addresses(&mut found)).await?;
         let mut addresses = self.hashed_addresses(&found).await?;
-        let unlisted = self.unlisted_opt_outs(customer, &found.profile, &addresses, now).await?;
+        let unlisted = Box::pin(self.unlisted_opt_outs(customer, &found.profile, &addresses, now)).await?;
         add_opt_outs(&mut addresses, &unlisted);
         let listed = self.listed_opt_outs(customer, &found.profile).await?;
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
@@ -224,7 +228,7 @@ impl CustomerService {
             self.delete_derived_rows(customer).await?;
         }
         let has_opted_out = found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
-        if !customer.is_visitor() && has_opted_out {
+        if !customer.is_visitor() && (has_opted_out || cutoff.is_none()) {
             self.mark_emails_as_erased(&found.profile).await?;
         }
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.

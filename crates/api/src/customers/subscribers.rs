@@ -7,8 +7,9 @@ use baton_customer::{CustomerIdentity, MergeCause, MergeStep};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::RetainedState;
 use baton_model::identity::{IdentityStatus, SubscriberMerging, VISITOR_PREFIX};
-use baton_model::profile::StatedFact;
+use baton_model::profile::{FormerAddress, StatedFact};
 use baton_model::suppression::BY_OTHER_ID;
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
@@ -18,9 +19,10 @@ use baton_rpc::events::router::EventRouter;
 use baton_rpc::forward::PeerError;
 use baton_rpc::status::RpcError;
 use baton_storage::records::merges::MergeCall;
-use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_server::CustomerService as _;
+use baton_wire::{instant, profile};
+use jiff::Timestamp;
 use tonic::{Code, Request};
 
 use super::CustomerService;
@@ -35,6 +37,10 @@ pub(crate) struct Holder {
     /// The name of their [`IdentityStatus`].
     identity: String,
     is_subscribed: bool,
+    has_consented: bool,
+    /// When they last subscribed or consented by an act of their own.
+    opted_in_at: Option<Timestamp>,
+    former_addresses: Vec<FormerAddress>,
     /// Their id, and the ids that were merged into it.
     ids: Vec<String>,
     /// Whether another known id can be merged into theirs.
@@ -45,6 +51,19 @@ pub(crate) struct Holder {
 impl Holder {
     pub(crate) fn is_provisional(&self) -> bool {
         self.identity == IdentityStatus::Provisional.name() || self.is_sender()
+    }
+
+    pub(crate) fn has_opted_in(&self) -> bool {
+        self.is_subscribed || self.has_consented
+    }
+
+    /// Whether this customer had given up the other's address before the other opted in, who is then someone else.
+    fn was_succeeded_by(&self, other: &Self) -> bool {
+        let is_theirs = |former: &&FormerAddress| {
+            former.kind == ChannelKind::Email && LookupAddress::new(AddressKind::Email, &former.address) == other.email
+        };
+        let until = self.former_addresses.iter().filter(is_theirs).map(|former| former.until).max();
+        self.email != other.email && until.is_some() && other.opted_in_at > until
     }
 
     fn is_sender(&self) -> bool {
@@ -65,6 +84,8 @@ impl Holder {
 
     fn from_pb(customer: pb::Customer) -> Option<Self> {
         let known_aliases = customer.aliases.iter().filter(|alias| !alias.customer_id.starts_with(VISITOR_PREFIX));
+        let statements = customer.subscriptions.iter().chain(&customer.consents);
+        let opt_ins = statements.filter(|it| ["subscribed", "granted"].contains(&it.value.as_str()) && !it.unproven());
         Some(Self {
             id: customer.customer_id.parse().ok()?,
             ids: known_aliases
@@ -75,6 +96,9 @@ impl Holder {
                 .collect(),
             identity: customer.identity.clone(),
             is_subscribed: customer.subscriptions.iter().any(|stated| stated.value == "subscribed"),
+            has_consented: customer.consents.iter().any(|stated| stated.value == "granted"),
+            opted_in_at: opt_ins.filter_map(|stated| instant::from_pb(stated.time?).ok()).max(),
+            former_addresses: profile::former_addresses(&customer),
             has_room_for_alias: known_aliases.count() < CustomerIdentity::KNOWN_ALIASES_MAX,
             opt_outs: RetainedState {
                 denied: times(&customer.consents, "denied").collect(),
@@ -161,7 +185,7 @@ impl CustomerService {
 
     /// Each opt-out keeps its time, so a customer who has subscribed since then stays subscribed.
     pub(super) async fn pass_on_opt_outs(&self, from: &Holder, to: &Holder) -> Result<(), RpcError> {
-        if !to.stands_for_address() || from.id == to.id {
+        if !to.stands_for_address() || from.id == to.id || from.was_succeeded_by(to) {
             return Ok(());
         }
         let events = from.opt_outs.statements("").map(|opt_out| {
@@ -197,10 +221,7 @@ pub(super) fn narrow_to_subscriber(address: &LookupAddress, mut holders: Address
 }
 
 /// The subject and the time of each statement with this value.
-fn times<Id: std::str::FromStr>(
-    statements: &[pb::Statement],
-    value: &str,
-) -> impl Iterator<Item = (Id, jiff::Timestamp)> {
+fn times<Id: std::str::FromStr>(statements: &[pb::Statement], value: &str) -> impl Iterator<Item = (Id, Timestamp)> {
     let selected = statements.iter().filter(move |stated| stated.value == value);
     selected.filter_map(|stated| Some((stated.subject.parse().ok()?, instant::from_pb(stated.time?).ok()?)))
 }

@@ -77,6 +77,14 @@ impl ErasureInventory {
         }
     }
 
+    /// Sets the trait that has an address.
+    pub fn add_current(&mut self, channels: &[Channel], name: &str, address: &str) {
+        let traits = Fields::from_iter([(name.to_owned(), Value::from(address))]);
+        self.profile.traits.extend(traits.clone());
+        let stated = self.collect_addresses(channels, traits, &EncodedFields::default());
+        self.current.extend(stated);
+    }
+
     fn add_state(&mut self, known: &Customer, channels: &[Channel]) {
         let sections = known.sections();
         self.last_active = Some(sections.head.last_active());

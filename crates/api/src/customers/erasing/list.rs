@@ -10,16 +10,18 @@ use baton_model::identity::IdentityStatus;
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::{ALL_TOPICS, Consent, Profile, Subscription};
 use baton_model::suppression::{
-    CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionScope,
+    CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionEntry, SuppressionScope,
 };
 use baton_model::taxonomy::{Channel, ChannelKind};
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::errors::ClusterError;
+use baton_rpc::status::RpcError;
 use baton_storage::records::suppression_list::{ListKey, record};
 use jiff::Timestamp;
 
 use super::inventory::ErasureInventory;
 use crate::customers::CustomerService;
+use crate::customers::subscribers::{Holder, other_holders};
 
 impl CustomerService {
     /// The keys of the customer's current addresses, and of all their others that are listed.
@@ -63,7 +65,7 @@ impl CustomerService {
         let mut kept = RetainedState::default();
         for (channel, listed) in channels.iter().zip(all) {
             for entry in listed.personal_entries().filter(|entry| entry.by != BY_ERASURE) {
-                let topic = if let SuppressionScope::Topic(topic) = &entry.scope { Some(topic) } else { None };
+                let topic = topic_of(entry);
                 let is_known =
                     profile.subscription(topic).is_some_and(|stated| stated.value == Subscription::Unsubscribed);
                 if !is_known && (CustomerRecipient { id, profile }).subscribed_at(topic, channel.kind) <= Some(entry.at)
@@ -79,42 +81,80 @@ impl CustomerService {
         Ok(kept)
     }
 
-    /// Returns the opt-outs that only the profile has, each with the key of an address that only this customer has. On
+    /// A shop may remove an address when it closes the account, and request the erasure afterwards. The last address
+    /// then still counts as the customer's, unless another customer has it now.
+    pub(super) async fn restore_removed_addresses(&self, found: &mut ErasureInventory) -> Result<(), ClusterError> {
+        let country = self.customers.settings().default_country.clone();
+        for (kind, name) in [(ChannelKind::Email, "email"), (ChannelKind::Sms, "phone")] {
+            let former = destination::from_former_addresses(kind, &found.profile, country.as_deref());
+            let last = former.into_iter().max_by_key(|(_, until)| *until);
+            let is_removed = found.current.values().all(|(current, _)| *current != kind);
+            let Some((DestinationAddress { address, .. }, _)) = last.filter(|_| is_removed) else { continue };
+            let lookup = Vec::from_iter(to_lookup_address(&address));
+            let holders = Box::pin(self.find_all(lookup)).await.map_err(ClusterError::unavailable)?;
+            if holders.iter().all(|holders| holders.identified().next().is_none()) {
+                found.add_current(&self.address_channels(), name, &address.text);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the opt-outs that only the profile or a former address has, each with the key of a current address. On
     /// the list, they also apply if a file or a shop names the person by another id. They get the time of the erasure,
-    /// so that no earlier opt-in reverses them.
+    /// so that no earlier opt-in reverses them. An address is left out if another customer who has it has opted in.
     pub(super) async fn unlisted_opt_outs(
         &self,
         id: &CustomerId,
         profile: &Profile,
         addresses: &[HashedAddress],
         at: Timestamp,
-    ) -> Result<Vec<(u128, RetainedOptOut)>, ClusterError> {
-        let scopes = refused_scopes(profile);
+    ) -> Result<Vec<(u128, RetainedOptOut)>, RpcError> {
         let owns_addresses = !id.is_visitor() && profile.identity != IdentityStatus::Unverified;
-        if scopes.is_empty() || !owns_addresses || self.system.format() < DataFormat::SUBSCRIBERS {
+        if !owns_addresses || self.system.format() < DataFormat::SUBSCRIBERS {
             return Ok(Vec::new());
         }
-        let hasher = self.list.hasher()?;
-        let own = |kind| {
-            let address = self.list.destination_of(&Channel::placeholder(kind), &profile.trusted())?.address;
-            Some((hasher.address(kind, &address.text).0, to_lookup_address(&address)?))
-        };
-        let (keys, lookups): (Vec<_>, Vec<_>) =
-            [ChannelKind::Email, ChannelKind::Sms].into_iter().filter_map(own).unzip();
-        let holders = Box::pin(self.find_all(lookups)).await.map_err(ClusterError::unavailable)?;
+        let hasher = self.list.hasher().map_err(ClusterError::from)?;
         let mut unlisted = Vec::new();
-        for (key, holders) in keys.into_iter().zip(holders) {
+        for channel in [ChannelKind::Email, ChannelKind::Sms].map(Channel::placeholder) {
+            let Some(own) = self.list.destination_of(&channel, &profile.trusted()) else { continue };
+            let key = hasher.address(channel.kind, &own.address.text).0;
             let Some(address) = addresses.iter().find(|address| address.key == key) else { continue };
-            if holders.identified().any(|holder| holder != id) {
-                continue;
+            let mut scopes = refused_scopes(profile);
+            for scope in self.inherited_scopes(CustomerRecipient { id, profile }, &channel).await? {
+                if !scopes.contains(&scope) {
+                    scopes.push(scope);
+                }
             }
             let cause = SuppressionCause::Unsubscribe;
-            let is_listed =
-                |scope: &SuppressionScope| address.opt_outs.iter().any(|it| it.cause == cause && it.scope == *scope);
-            let missing = scopes.iter().filter(|scope| !is_listed(scope));
-            unlisted.extend(missing.map(|scope| (key, RetainedOptOut { cause, scope: scope.clone(), at })));
+            scopes.retain(|scope| !address.opt_outs.iter().any(|it| it.cause == cause && it.scope == *scope));
+            if !scopes.is_empty() && !self.has_other_opt_in(id, &own.address).await? {
+                unlisted.extend(scopes.into_iter().map(|scope| (key, RetainedOptOut { cause, scope, at })));
+            }
         }
         Ok(unlisted)
+    }
+
+    /// Returns the scopes of the opt-outs that have followed the person from their former addresses.
+    async fn inherited_scopes(
+        &self,
+        person: CustomerRecipient<'_>,
+        channel: &Channel,
+    ) -> Result<Vec<SuppressionScope>, ClusterError> {
+        let mut listed = self.list.listed(vec![self.list.addresses_of(channel, person.profile)]).await?.remove(0);
+        listed.own.clear();
+        let scope_in_effect = |entry: &SuppressionEntry| {
+            let topic = topic_of(entry);
+            let scope = topic.cloned().map_or(SuppressionScope::Marketing, SuppressionScope::Topic);
+            (person.subscribed_at(topic, channel.kind) <= Some(entry.at)).then_some(scope)
+        };
+        Ok(listed.personal_entries().filter_map(scope_in_effect).collect())
+    }
+
+    /// Whether another customer with this address has a subscription or a consent.
+    async fn has_other_opt_in(&self, id: &CustomerId, address: &CanonicalAddress) -> Result<bool, RpcError> {
+        let lookup = Vec::from_iter(to_lookup_address(address));
+        let holders = Box::pin(self.find_all(lookup)).await.map_err(ClusterError::unavailable)?;
+        Ok(Box::pin(self.describe(other_holders(id, &holders))).await?.iter().any(Holder::has_opted_in))
     }
 
     /// The keys of the listed addresses that another customer has too. Exports of the list must keep that customer's
@@ -160,6 +200,10 @@ fn refused_scopes(profile: &Profile) -> Vec<SuppressionScope> {
         return vec![SuppressionScope::Marketing];
     }
     topics.into_iter().cloned().map(SuppressionScope::Topic).collect()
+}
+
+fn topic_of(entry: &SuppressionEntry) -> Option<&TopicId> {
+    if let SuppressionScope::Topic(topic) = &entry.scope { Some(topic) } else { None }
 }
 
 /// Converts an address to the form in the customer index. Chat ids are not indexed.

@@ -81,7 +81,7 @@ impl CustomerService {
         Ok(response)
     }
 
-    /// Keeps an import from subscribing a person who had opted out, under any email address that they have had.
+    /// Keeps an import without ids from bringing the person back, under any email address that they have had.
     pub(super) async fn mark_emails_as_erased(&self, profile: &Profile) -> Result<(), ClusterError> {
         let hasher = self.list.hasher()?;
         let mark =

@@ -119,7 +119,7 @@ impl CustomerEraseArgs {
             let request = pb::FindCustomersRequest {
                 skip_unverified: false,
                 workspace: 0,
-                include_former: false,
+                include_former: true,
                 addresses: some.iter().map(|(_, address)| address.clone()).collect(),
             };
             let call = async |node: baton_client::Node, request| node.customers().find(request).await;
