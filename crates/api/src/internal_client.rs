@@ -67,6 +67,8 @@ pub struct CustomerContactState {
     pub traits: Fields,
     /// What the customer has stated about topics.
     pub subscriptions: BTreeMap<TopicId, StatedFact<Subscription>>,
+    /// The customer has withdrawn a consent, and has no other.
+    pub has_withdrawn_consent: bool,
     /// The addresses that the customer has given up.
     pub former_addresses: Vec<FormerAddress>,
     /// The channels on which the customer's address has bounced or complained.
@@ -84,6 +86,7 @@ impl From<pb::Customer> for CustomerContactState {
             id: customer.customer_id.parse().ok(),
             traits: traits.map(|traits| traits.to_fields()).unwrap_or_default(),
             subscriptions: profile::subscriptions(&customer),
+            has_withdrawn_consent: profile::has_withdrawn_consent(&customer),
             former_addresses: profile::former_addresses(&customer),
             suppressed: customer.suppressed.into_iter().map(|statement| statement.subject).collect(),
             devices: customer

@@ -86,7 +86,7 @@ impl PreferenceService for CustomerPreferences {
         let read = async move {
             let target = self.open_link(&link)?;
             let known = self.customer(&target, Instant::now() + REQUEST_TIMEOUT).await?;
-            let choices = self.page_choices(&target, &known, &self.effective_statements(&target, &known).await?);
+            let choices = self.page_choices(&target, &known, &self.effective_statements(&target, &known).await?).await;
             Ok(TopicPreferences { why: self.send_explanation(&target).await, ..choices })
         };
         read.boxed()
@@ -116,11 +116,7 @@ impl PreferenceService for CustomerPreferences {
     }
 
     fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
-        async move {
-            let pending = self.pending(&link).await?;
-            Ok(pending.map(|pending| pending.to_page(self.definitions.newest().current())))
-        }
-        .boxed()
+        self.opt_in_page(link).boxed()
     }
 
     fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {
@@ -156,7 +152,7 @@ impl CustomerPreferences {
         self.links.open_unsubscribe_link(link).ok_or(PreferencesError::InvalidLink)
     }
 
-    fn page_choices(
+    async fn page_choices(
         &self,
         target: &UnsubscribeTarget,
         known: &CustomerContactState,
@@ -167,7 +163,11 @@ impl CustomerPreferences {
         for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
             topic.channels.clear();
         }
-        TopicPreferences { recipient: recipient(target.address.as_ref(), &known.traits), ..shown }
+        let mut is_blocked = known.has_withdrawn_consent;
+        if let Some(address) = self.address(target, known) {
+            is_blocked |= self.is_blocked(address).await;
+        }
+        TopicPreferences { recipient: recipient(target.address.as_ref(), &known.traits, is_blocked), ..shown }
     }
 
     /// Returns the journey's current explanation of why the link's message was sent, or `None` if the message cannot be
@@ -236,7 +236,7 @@ impl CustomerPreferences {
                 let at = self.clock.now();
                 let source = source(change);
                 in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, StatedFact::new(value, at, source))));
-                return Ok(self.page_choices(target, &known, &in_effect));
+                return Ok(self.page_choices(target, &known, &in_effect).await);
             }
             if !outcomes.iter().any(|outcome| matches!(outcome, EventOutcome::Duplicate(_))) {
                 sleep(RETRY_WAIT).await;

@@ -93,6 +93,8 @@ pub struct LinkRecipient {
     pub masked_address: Option<String>,
     /// The language in the customer's traits.
     pub language: Option<Language>,
+    /// Something that the page cannot change stops their marketing, such as a complaint or a withdrawn consent.
+    pub is_blocked: bool,
 }
 
 /// A consent that waits for its confirmation.

@@ -227,3 +227,21 @@ async fn a_double_opt_in_counts_after_a_merge_only_for_the_confirmed_address() {
         assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_preference_page_says_when_a_subscription_has_no_effect() {
+    let shop = RecipientFixture::start("").await;
+    for (customer, is_blocked) in [("unsubscribed", false), ("suppressed", true), ("withdrawn", true)] {
+        shop.join(customer).await;
+        let offer = shop.trigger(customer, "offer-email").await.remove(0);
+        shop.follow(&offer, Some("wish=this")).await;
+        if customer == "suppressed" {
+            shop.operator.run("suppression add suppressed@example.org --reason asked").await;
+        } else if customer == "withdrawn" {
+            shop.ingest([consent(customer, "denied")]).await;
+        }
+        let page = shop.follow(&offer, Some("wish=ticked&shown=offers&topic=offers")).await;
+        assert_eq!(page.contains("We cannot send you marketing"), is_blocked, "{customer}: {page}");
+        assert_eq!(shop.trigger(customer, "offer-email").await.is_empty(), is_blocked, "{customer}");
+    }
+}

@@ -30,6 +30,7 @@ pub(super) struct RecipientPage {
     /// Other sites may show it in a frame.
     pub(super) is_embeddable: bool,
     masked_address: Option<String>,
+    is_blocked: bool,
 }
 
 impl FromRequestParts<Arc<PagesState>> for RecipientPage {
@@ -50,6 +51,7 @@ impl FromRequestParts<Arc<PagesState>> for RecipientPage {
             is_embeddable: false,
             is_language_explicit: is_chosen,
             masked_address: None,
+            is_blocked: false,
         })
     }
 }
@@ -57,9 +59,9 @@ impl FromRequestParts<Arc<PagesState>> for RecipientPage {
 impl RecipientPage {
     /// The page for a known recipient, whose language comes before their browser's.
     pub(super) fn for_recipient(self, recipient: &LinkRecipient) -> Self {
-        let LinkRecipient { masked_address, language } = recipient.clone();
+        let LinkRecipient { masked_address, language, is_blocked } = recipient.clone();
         let language = language.filter(|language| !self.is_language_explicit && self.brand.supports_language(language));
-        Self { language: language.unwrap_or(self.language), masked_address, ..self }
+        Self { language: language.unwrap_or(self.language), masked_address, is_blocked, ..self }
     }
 
     pub(super) fn text(&self, text: Text) -> &str {
@@ -138,6 +140,7 @@ impl RecipientPage {
                     main dir="auto" {
                         h1.done[is_done] { (heading) }
                         @if let Some(address) = &self.masked_address { p.soft { (self.filled(Text::ForAddress, address)) } }
+                        @if self.is_blocked { p role="status" { strong { (self.text(Text::Blocked)) } } }
                         (body)
                     }
                     (self.footer())

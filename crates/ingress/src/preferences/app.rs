@@ -27,7 +27,7 @@ impl CustomerPreferences {
             }
             let Some(change) = change else {
                 let in_effect = self.effective_statements(&target, &known).await.map_err(unavailable)?;
-                return Ok(self.page_choices(&target, &known, &in_effect));
+                return Ok(self.page_choices(&target, &known, &in_effect).await);
             };
             // An opt-out is saved even if another topic in the request is wrong.
             let saved = self.apply_change(&target, &change, end).await.map_err(unavailable)?;

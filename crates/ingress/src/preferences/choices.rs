@@ -66,10 +66,10 @@ pub(super) fn is_subscribed(topic: &TopicId, stated: &TopicStatements, default: 
     stated.get(topic).map(|known| known.value).or(default) == Some(Subscription::Subscribed)
 }
 
-pub(super) fn recipient(address: Option<&CanonicalAddress>, traits: &Fields) -> LinkRecipient {
+pub(super) fn recipient(address: Option<&CanonicalAddress>, traits: &Fields, is_blocked: bool) -> LinkRecipient {
     let language =
         ["language", "locale"].into_iter().find_map(|name| Language::from_locale(traits.get(name)?.as_str()?));
-    LinkRecipient { masked_address: address.and_then(masked), language }
+    LinkRecipient { masked_address: address.and_then(masked), language, is_blocked }
 }
 
 fn masked(CanonicalAddress { kind, text }: &CanonicalAddress) -> Option<String> {

@@ -2,7 +2,6 @@
 //! the message.
 
 use baton_api::internal_client::{CustomerContactState, SentMessage};
-use baton_journey::definitions::Definitions;
 use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, SIGN_UP_ID_PREFIX, proven_trait};
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::CustomerId;
@@ -21,7 +20,7 @@ use crate::retries::{ingest_with_retries, retry};
 const LIFETIME: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// The customer, message and requested consent behind a valid confirmation link.
-pub(super) struct PendingConfirmation {
+struct PendingConfirmation {
     customer: CustomerId,
     traits: Fields,
     subscriptions: TopicStatements,
@@ -30,17 +29,18 @@ pub(super) struct PendingConfirmation {
     confirmation: Confirmation,
 }
 
-impl PendingConfirmation {
-    pub(super) fn to_page(&self, definitions: &Definitions) -> PendingOptIn {
-        let topic = self.confirmation.topic.as_ref().map(|topic| choice(topic, &self.subscriptions, definitions));
-        PendingOptIn { recipient: recipient(Some(&self.address), &self.traits), topic }
-    }
-}
-
 impl CustomerPreferences {
+    pub(super) async fn opt_in_page(&self, link: String) -> Result<Option<PendingOptIn>, PreferencesError> {
+        let Some(pending) = self.pending(&link).await? else { return Ok(None) };
+        let PendingConfirmation { traits, subscriptions, address, confirmation, .. } = pending;
+        let is_blocked = self.is_blocked(address.clone()).await;
+        let topic = confirmation.topic.map(|topic| choice(&topic, &subscriptions, self.definitions.newest().current()));
+        Ok(Some(PendingOptIn { recipient: recipient(Some(&address), &traits, is_blocked), topic }))
+    }
+
     /// Resolves a confirmation link. Returns `None` if the message is too old, or the customer no longer has its
     /// address: the link proves nothing about another address.
-    pub(super) async fn pending(&self, link: &str) -> Result<Option<PendingConfirmation>, PreferencesError> {
+    async fn pending(&self, link: &str) -> Result<Option<PendingConfirmation>, PreferencesError> {
         let (customer, send, address) = self.links.open_confirmation_link(link).ok_or(PreferencesError::InvalidLink)?;
         let known = retry(|| self.calls.customer(&customer, CALL_TIMEOUT)).await.map_err(unavailable)?;
         if known.is_parked {

@@ -91,6 +91,17 @@ impl CustomerPreferences {
         Ok(statements)
     }
 
+    /// Whether the address has an entry that stops all marketing, and that no subscription lifts. The page works
+    /// without knowing that, so a failure to read the list is ignored.
+    pub(super) async fn is_blocked(&self, address: CanonicalAddress) -> bool {
+        let blocks = |entry: &SuppressionEntry| {
+            entry.is_active
+                && entry.cause != SuppressionCause::Unsubscribe
+                && !matches!(entry.scope, SuppressionScope::Topic(_))
+        };
+        self.list.exists() && self.list.record(address).await.is_ok_and(|record| record.entries.iter().any(blocks))
+    }
+
     /// Writes a change to the suppression list. For a selection of topics, only the `differing` ones are written.
     pub(super) async fn write_to_list(
         &self,

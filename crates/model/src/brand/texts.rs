@@ -110,6 +110,12 @@ texts! {
         "Vos choix sont enregistrés",
         "Tus preferencias se han guardado"
     ]
+    Blocked "blocked" [
+        "We cannot send you marketing at the moment, even if you subscribe. Please contact us to change that.",
+        "Wir können Ihnen derzeit auch mit Abonnement keine Werbung senden. Wenden Sie sich an uns, um das zu ändern.",
+        "Nous ne pouvons pas vous envoyer de publicité pour le moment, même si vous vous abonnez. Contactez-nous pour y remédier.",
+        "Por ahora no podemos enviarte publicidad, aunque te suscribas. Ponte en contacto con nosotros para cambiarlo."
+    ]
     Mistake "mistake" [
         "Was that a mistake?",
         "War das ein Versehen?",
