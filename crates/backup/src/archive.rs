@@ -31,7 +31,7 @@ pub use self::plan::RestorePlan;
 pub use self::round::{
     ArchiveBase, ArchiveLog, ArchiveRound, ArchiveSchedule, ArchivedGroup, ArchivedPosition, RoundReport,
 };
-pub use self::rows::{LogPiece, PIECE_BYTES, only_suppression_list};
+pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, only_suppression_list};
 use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";

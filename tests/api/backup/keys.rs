@@ -55,7 +55,7 @@ async fn services_and_apps_keep_their_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest() {
+async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest_intact_one() {
     let (old, old_admin) = start_secured(SETTINGS).await;
     old_admin.apply("{kind: Channel, id: bell, type: inbox}").await;
     old_admin.with_key("create leaked --role admin").await;
@@ -64,10 +64,47 @@ async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest() {
     old_admin.run("key revoke leaked").await;
     old_admin.run("suppression add ada@example.org").await;
     old_admin.run(&backup).await;
+    let newest: Value = old_admin.run(&backup).await.parse().unwrap();
+    std::fs::write(format!("{}/documents.rows", newest["place"].as_str().unwrap()), "damaged").unwrap();
 
     let (_new, admin) = start_secured(SETTINGS).await;
     let restore = format!("restore {} --keys -o json", older["place"].as_str().unwrap());
     let restored: Value = admin.run(&restore).await.parse().unwrap();
     assert_eq!(restored["keys"], json!({"admin": "admin-restored"}));
+    assert!(restored.to_string().contains("skipped the opt-outs and the revoked keys of a newer backup"), "{restored}");
+    assert!(admin.run("suppression list").await.contains("ada@example.org"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_a_named_successor() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = async |admin: &TestCaller| {
+        let taken: Value = admin.run(&format!("backup {} -o json", directory.path().display())).await.parse().unwrap();
+        taken["place"].as_str().unwrap().to_owned()
+    };
+    let (_first, admin) = start_secured(SETTINGS).await;
+    admin.apply("{kind: Channel, id: bell, type: inbox}").await;
+    admin.with_key("create leaked --role admin").await;
+    let older = backup(&admin).await;
+
+    let (_second, admin) = start_secured(SETTINGS).await;
+    admin.run(&format!("restore {older} --keys")).await;
+    admin.run("key revoke leaked").await;
+    admin.run("suppression add ada@example.org").await;
+    let newer = backup(&admin).await;
+
+    let (_third, admin) = start_secured(SETTINGS).await;
+    assert!(admin.run(&format!("restore {older}")).await.contains(&format!("restore again with --erasures {newer}")));
+
+    let (_unrelated, admin) = start_secured(SETTINGS).await;
+    admin.apply("{kind: Channel, id: bell, type: inbox}").await;
+    admin.with_key("create stranger --role admin").await;
+    let unrelated = backup(&admin).await;
+
+    let (_fourth, admin) = start_secured(SETTINGS).await;
+    let restore = format!("restore {older} --erasures {newer} --erasures {unrelated} --keys -o json");
+    let restored: Value = admin.run(&restore).await.parse().unwrap();
+    let has_key = |name: &str| restored["keys"].get(name).is_some();
+    assert_eq!(["admin", "leaked", "stranger"].map(has_key), [true, false, false], "{restored}");
     assert!(admin.run("suppression list").await.contains("ada@example.org"));
 }

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
 use baton_storage::records::suppression_list::backed_up_rows;
+use baton_storage::records::{LinkKey, take_link_key};
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
 
@@ -44,6 +45,13 @@ impl LogPiece {
 pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
     let range = backed_up_rows();
     to_pieces(from_pieces(pieces).try_filter(move |row| std::future::ready(range.contains(&row.key))).boxed_local())
+}
+
+/// Finds the key of links in the pieces of a backup's documents. A restored cluster inherits that key.
+pub async fn link_key_in(pieces: PieceStream<'_>) -> Result<Option<LinkKey>, BackupError> {
+    let keys =
+        from_pieces(pieces).try_filter_map(|row| std::future::ready(Ok(take_link_key(&mut vec![row]).ok().flatten())));
+    std::pin::pin!(keys).try_next().await
 }
 
 /// Encodes rows as chunks of about that size.

@@ -97,6 +97,7 @@ impl RestoreArgs {
             erasures.add_archive(contents, input.source.archive.clone()).await?;
         }
         erasures.check_format(&target)?;
+        erasures.warnings.extend(input.warnings.iter().cloned());
         let changed_settings = input.changed_settings(&settings).await?;
         self.begin(connection, &input, &target).await?;
         let bar = bar(manifest.bytes(), "restoring {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}");

@@ -33,7 +33,8 @@ const REQUEST_BYTES_MAX: usize = 2 << 20;
 pub(super) struct ErasureOptions {
     /// File from `baton erasure export`, or a backup, with further erasures to repeat; may be repeated
     ///
-    /// The erasures in the same cluster's newest backup next to the restored one are always repeated.
+    /// The erasures in the same cluster's newest backup next to the restored one are always repeated. A newer
+    /// backup that you name also supplies the suppression list and the keys.
     #[arg(long = "erasures", value_name = "FILE")]
     further: Vec<StoreAddress>,
     /// Continue if the erasures of a backup cannot be read; the customers that only it names then come back
@@ -60,7 +61,7 @@ pub(super) struct ErasuresToRepeat {
     sources: Vec<String>,
     /// The number of restored customers that are erased again.
     customers: u64,
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl ErasureOptions {
@@ -73,26 +74,28 @@ impl ErasureOptions {
         server: &S3Config,
     ) -> Result<ErasuresToRepeat, CliError> {
         let mut erasures = ErasuresToRepeat::default();
-        for address in &self.further {
-            match address {
-                StoreAddress::Directory(file) if !file.is_dir() => erasures.add_file(file)?,
-                _ => {
-                    let backup = series::newest(StoreDirectory::open(address, server).await?).await?;
-                    erasures.add_backup(&backup, identity).await?;
-                }
-            }
+        for file in self.further.iter().filter_map(as_file) {
+            erasures.add_file(file)?;
+        }
+        for backup in self.named_backups(server).await? {
+            erasures.add_backup(&backup, identity).await?;
         }
         let mut newer = Vec::new();
         let mut others = BTreeSet::new();
         for backup in newer_backups(restored, server).await.unwrap_or_else(|failure| vec![Err(failure)]) {
             match backup {
-                Ok(backup) if backup.manifest.erasures.is_none() && matches!(backup.supplement().await, Ok(None)) => {}
-                Ok(backup) if backup.manifest.cluster == restored.manifest.cluster => newer.push(backup),
+                Ok(backup) if backup.manifest.cluster == restored.manifest.cluster => {
+                    if backup.manifest.erasures.is_some() || !matches!(backup.supplement().await, Ok(None)) {
+                        newer.push(backup);
+                    }
+                }
+                Ok(backup) if backup.manifest.is_blank() && backup.manifest.erasures.is_none() => {}
                 Ok(CompleteBackup { location, manifest }) => {
                     let address = location.address().to_string();
                     if others.insert(manifest.cluster) && !erasures.sources.contains(&address) {
                         erasures.warnings.push(format!(
-                            "did not repeat the erasures in {address}, which is a backup of another cluster"
+                            "did not repeat the erasures, opt-outs and revocations of keys in {address}, which is a \
+                             backup of another cluster: if that replaced this one, restore again with --erasures {address}"
                         ));
                     }
                 }
@@ -111,6 +114,22 @@ impl ErasureOptions {
             erasures.warnings.push(format!("skipped the erasures of a backup: {}", failure.message));
         }
         Ok(erasures)
+    }
+
+    /// Returns the backups that the operator named.
+    pub(super) async fn named_backups(&self, server: &S3Config) -> Result<Vec<CompleteBackup>, CliError> {
+        let mut backups = Vec::new();
+        for address in self.further.iter().filter(|address| as_file(address).is_none()) {
+            backups.push(series::newest(StoreDirectory::open(address, server).await?).await?);
+        }
+        Ok(backups)
+    }
+}
+
+fn as_file(address: &StoreAddress) -> Option<&Path> {
+    match address {
+        StoreAddress::Directory(file) if !file.is_dir() => Some(file),
+        _ => None,
     }
 }
 
@@ -219,6 +238,9 @@ impl ErasuresToRepeat {
                 self.sources.join(" and ")
             )
         });
+        if !self.warnings.is_empty() {
+            output.value["warnings"] = self.warnings.clone().into();
+        }
         lines.extend(self.warnings);
         CommandOutput { text: lines.join("\n"), ..output }
     }

@@ -22,8 +22,10 @@ pub(super) struct RestoreInput {
     /// The backup or, for an archive, the equivalent backup.
     pub backup: CompleteBackup,
     pub supplement: Option<CompleteBackup>,
-    /// A later backup of the same cluster, whose suppression list and keys apply.
+    /// A later backup of the same cluster or of its successor, whose suppression list and keys apply.
     pub newer: Option<NewerBackup>,
+    /// Describes the later backups that cannot be used.
+    pub warnings: Vec<String>,
     pub archive: Option<ArchiveContents>,
     pub source: admin::RestoreSource,
     identities: AgeIdentities,
@@ -58,8 +60,11 @@ impl RestoreArgs {
             // A broadcast of this version may not have reached all customers yet.
             source.unadopted_version = backup.manifest.definitions_version();
         }
-        let newer = NewerBackup::find(&backup, &self.identity, server, target.format).await;
-        Ok(RestoreInput { supplement: backup.supplement().await?, newer, backup, archive: None, source, identities })
+        let mut warnings = Vec::new();
+        let successors = self.erasures.named_backups(server).await?;
+        let newer = NewerBackup::find(&backup, successors, &self.identity, server, target.format, &mut warnings).await;
+        let supplement = backup.supplement().await?;
+        Ok(RestoreInput { backup, supplement, newer, warnings, archive: None, source, identities })
     }
 
     async fn open_archive(&self, archive: ClusterArchive, target: &admin::Cluster) -> Result<RestoreInput, CliError> {
@@ -93,6 +98,7 @@ impl RestoreArgs {
             backup,
             supplement: None,
             newer: None,
+            warnings: Vec::new(),
             archive: Some(contents),
             source,
             identities: AgeIdentities::default(),

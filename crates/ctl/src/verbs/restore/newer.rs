@@ -1,13 +1,15 @@
 //! The backups that are newer than the restored one. An operator restores an older backup if the newest is damaged or
 //! has bad data, but the opt-outs and the revocations of keys since then must still apply.
 
-use baton_backup::archive::only_suppression_list;
+use std::cmp::Reverse;
+
+use baton_backup::archive::{link_key_in, only_suppression_list};
 use baton_backup::series::{self, SeriesEntry};
 use baton_backup::{AgeIdentities, BackupPart, CompleteBackup, PieceStream, S3Config, StoreDirectory};
 use futures::stream::{self, StreamExt};
 
-use crate::CliError;
 use crate::backup::IdentityArgs;
+use crate::{CliError, CliExit};
 
 /// A backup or a supplement whose documents and keys are intact.
 pub(super) struct NewerBackup {
@@ -16,19 +18,44 @@ pub(super) struct NewerBackup {
 }
 
 impl NewerBackup {
-    /// Returns the newest one of the same cluster that a cluster with this data format can use.
-    pub async fn find(than: &CompleteBackup, identity: &IdentityArgs, server: &S3Config, format: u32) -> Option<Self> {
+    /// Returns the newest one that a cluster with this data format can use. It is of the same cluster, or one of the
+    /// `successors`, which the operator has named. Adds a warning for each that it skips.
+    pub async fn find(
+        than: &CompleteBackup,
+        mut successors: Vec<CompleteBackup>,
+        identity: &IdentityArgs,
+        server: &S3Config,
+        format: u32,
+        warnings: &mut Vec<String>,
+    ) -> Option<Self> {
+        let mut skip = |cause: &str| {
+            warnings.push(format!("skipped the opt-outs and the revoked keys of a newer backup: {cause}"));
+        };
         // If the restored backup was renamed, its position among the others says nothing.
         let taken_at = |it: &CompleteBackup| (it.manifest.time, it.manifest.parts.iter().map(|part| part.at).max());
-        let others = newer_backups(than, server).await.ok()?.into_iter().flatten();
-        for backup in others.filter(|other| taken_at(other) >= taken_at(than)) {
+        let others = newer_backups(than, server).await.unwrap_or_default().into_iter().flatten();
+        successors.extend(others.filter(|other| other.manifest.cluster == than.manifest.cluster));
+        successors.retain(|it| {
+            it.manifest.id != than.manifest.id && !it.manifest.is_blank() && taken_at(it) >= taken_at(than)
+        });
+        successors.sort_by_key(|it| Reverse(taken_at(it)));
+        for backup in successors {
             let manifest = &backup.manifest;
-            if manifest.cluster != than.manifest.cluster || manifest.is_blank() || manifest.rows_format > format {
+            if manifest.rows_format > format {
+                skip(&format!("{} needs data format {}", backup.location.address(), manifest.rows_format));
                 continue;
             }
-            for candidate in backup.supplement().await.ok().flatten().into_iter().chain([backup]) {
-                if let Ok(intact) = Self::open(candidate, identity).await {
-                    return Some(intact);
+            if manifest.cluster != than.manifest.cluster
+                && let Err(failure) = check_related(than, &backup, identity).await
+            {
+                skip(&failure.message);
+                continue;
+            }
+            let supplement = backup.supplement().await.inspect_err(|error| skip(&error.to_string()));
+            for candidate in supplement.ok().flatten().into_iter().chain([backup]) {
+                match Self::open(candidate, identity).await {
+                    Ok(intact) => return Some(intact),
+                    Err(failure) => skip(&failure.message),
                 }
             }
         }
@@ -74,6 +101,20 @@ pub(super) async fn newer_backups(
         !backup.as_ref().is_ok_and(|backup| backup.manifest.id == than.manifest.id)
     };
     Ok(series::list_entries(&location).await?.into_iter().filter_map(whole).take_while(is_newer).collect())
+}
+
+/// Fails unless one of the two clusters descends from the other, or both from a third.
+async fn check_related(one: &CompleteBackup, other: &CompleteBackup, identity: &IdentityArgs) -> Result<(), CliError> {
+    let mut keys = Vec::new();
+    for backup in [one, other] {
+        let identities = identity.open(&backup.location, backup.manifest.sample()).await?;
+        let files = documents(backup).flat_map(BackupPart::files).collect();
+        keys.push(link_key_in(backup.location.pieces(files, &identities)).await?);
+    }
+    if keys[0].is_some() && keys[0] == keys[1] {
+        return Ok(());
+    }
+    Err(CliError::new(CliExit::Refused, format!("{} is of an unrelated cluster", other.location.address()), ""))
 }
 
 fn documents(backup: &CompleteBackup) -> impl Iterator<Item = &BackupPart> {
