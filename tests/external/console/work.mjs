@@ -329,6 +329,13 @@ async function variantBGetsItsOwnContent() {
   await sees(page.locator(".checklist .bad").first(), /Choose a date|required/);
   assert.ok(await page.locator("button[value=publish]").isDisabled());
 
+  await visit(page, "Setup");
+  await command(page, "Add an A/B test");
+  await page.getByText("Send only if").click();
+  await command(page, "Trait", "+ Condition");
+  await visit(page, "Message B");
+  assert.equal(await page.locator("details[open] > summary", { hasText: "Send only if" }).count(), 1, "B has the condition too");
+
   await page.goto(`${root}/edit?draft=Journey/my-win-back`);
   await visit(page, "Add a step after Entry");
   await command(page, "assam", "Send a copy of a template");

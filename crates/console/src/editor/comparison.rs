@@ -1,5 +1,7 @@
 //! CEL expressions that compare one trait or event property, such as `customer.traits.plan == 'pro'`.
 
+use baton_model::customer_set::LISTS_TRAIT;
+use baton_model::tags::TAGS_TRAIT;
 use serde_json::Value;
 
 use super::names::NameSuggestions;
@@ -37,12 +39,14 @@ pub(super) struct FieldScope {
 }
 
 impl FieldScope {
-    /// Builds the expression. A value that looks like a number is written as one, unless it is in double quotes or the
-    /// field has only been received as a string.
+    /// Builds the expression. A value that looks like a number is written as one, unless it is in double quotes, the
+    /// field has only been received as a string, or the value is a tag or the name of a list.
     pub(super) fn write(&self, name: &str, operator: &str, value: &str, names: &NameSuggestions) -> String {
         let (_, [before, between, after]) =
             OPERATORS.into_iter().find(|(label, _)| *label == operator).unwrap_or(OPERATORS[0]);
-        let is_text = between.starts_with('.') || !between.contains(['<', '>']) && names.is_string(self.list, name);
+        let is_text = between.starts_with('.')
+            || operator == INCLUDES && self.has_only_texts(name)
+            || !between.contains(['<', '>']) && names.is_string(self.list, name);
         let literal = |value: &str| match value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
             Some(inner) => quoted(inner),
             _ if is_bare(value) && !is_text => value.to_owned(),
@@ -128,11 +132,19 @@ impl FieldScope {
 
     /// A warning about digits that match only some of the values, because these arrive both as numbers and as strings.
     pub(super) fn ambiguity(&self, expression: &str, names: &NameSuggestions) -> Option<String> {
-        let [name, _, value] = <[String; 3]>::try_from(self.parse(expression)?).ok()?;
+        let [name, operator, value] = <[String; 3]>::try_from(self.parse(expression)?).ok()?;
+        if operator == INCLUDES && is_bare(&value) {
+            return Some(format!("If the items of `{name}` are text, put the value in double quotes."));
+        }
         let is_mixed = names.types(self.list, &name).is_superset(&["number", "string"].into());
         (is_mixed && value.split(", ").any(is_bare)).then(|| {
             format!("`{name}` arrives both as a number and as text. To match text, put the value in double quotes.")
         })
+    }
+
+    /// Whether the field is a list whose items Baton stores as strings.
+    fn has_only_texts(&self, name: &str) -> bool {
+        self.prefix == TRAITS.prefix && [TAGS_TRAIT, LISTS_TRAIT].contains(&name)
     }
 
     /// Returns the expression that reads a field. An empty name gives invalid CEL, so that an unfinished condition

@@ -13,7 +13,7 @@ use super::codec::{FieldCodec, unix_lines};
 use super::commands::{self, EditorCommand};
 use super::draft::{EditorDraft, path};
 use super::names::NameSuggestions;
-use super::{preview, review, translations};
+use super::{preview, review, translations, variants};
 use crate::components::forms::PageContext;
 use crate::error::ConsoleError;
 use crate::frame;
@@ -55,6 +55,7 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, body: &[u8]) -> Result<PageRe
     if applied.is_ok() && fields.iter().all(|field| field.codec != FieldCodec::Yaml) {
         for file in &before {
             draft.edit(&file.name, |text| translations::mark_outdated(&file.text, text))?;
+            variants::share_edit(&mut draft, &file.name, &file.text)?;
         }
     }
     let is_unchanged = draft.modified_files() == draft.stored.files;
@@ -72,7 +73,11 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, body: &[u8]) -> Result<PageRe
         draft.open(api, &template).await?;
     }
     match (form.get("do"), command) {
-        (_, Some((file, command))) => page = command.apply(&mut draft, &file, &form, page)?,
+        (_, Some((file, command))) => {
+            let before = draft.text(&file).unwrap_or_default().to_owned();
+            page = command.apply(&mut draft, &file, &form, page)?;
+            variants::share_edit(&mut draft, &file, &before)?;
+        }
         ("undo", _) if draft.can_undo() => draft.files.clone_from(&draft.stored.previous_files),
         _ => {}
     }

@@ -172,6 +172,8 @@ fn digits_are_compared_as_the_received_type() {
     }]);
     assert_eq!(comparison::TRAITS.write("zip", "is", "10115", &names), "customer.traits.zip == '10115'");
     assert_eq!(comparison::TRAITS.write("age", "is one of", "3, \"4\"", &names), "customer.traits.age in [3, '4']");
+    assert_eq!(comparison::TRAITS.write("tags", "includes", "2026", &names), "'2026' in customer.traits.tags");
+    assert!(comparison::TRAITS.ambiguity("2026 in customer.traits.years", &names).is_some());
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! The A/B test of a broadcast. It begins as a test of subjects, in which the variants share their content.
 
 use baton_journey::text::edit::{self, NotEditableError};
+use baton_journey::text::path::DocumentPath;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-use super::broadcast::{messages, template};
+use super::broadcast::{is_broadcast, messages, template};
 use super::commands::{EditorCommand, append};
 use super::draft::{EditorDraft, path};
 use super::form::DocumentForm;
@@ -88,6 +89,30 @@ pub(super) fn remove(draft: &mut EditorDraft, file: &str) -> Result<(), NotEdita
         draft.files.retain(|other| other.name != template(&journey, B));
     }
     [B, 2, 0].into_iter().try_for_each(|index| draft.edit(file, |text| edit::remove(text, &path("steps").item(index))))
+}
+
+/// Repeats an edit of one variant's step for the other, so that the test compares only their content. `before` is the
+/// journey before the edit. A field in which the variants already differed was set in YAML, and stays as it is.
+pub(super) fn share_edit(draft: &mut EditorDraft, file: &str, before: &str) -> Result<(), NotEditableError> {
+    let old = edit::get(before, &DocumentPath::root()).unwrap_or_default();
+    let new = draft.tree(file).unwrap_or_default();
+    let is_test = |journey: &Value| graph::steps(journey).iter().map(graph::kind).eq(STEPS);
+    if !is_broadcast(before) || !is_test(&old) || !is_test(&new) {
+        return Ok(());
+    }
+    let shared: &[&str] = if share_content(&new) { &["guard", "channel", "channels", "vars"] } else { &["guard"] };
+    for field in shared {
+        let [was_a, was_b, a, b] = [(&old, A), (&old, B), (&new, A), (&new, B)]
+            .map(|(journey, index)| journey["steps"][index]["message"].get(field));
+        if was_a == was_b && a != b {
+            let (value, other) = if a == was_a { (b, A) } else { (a, B) };
+            let at = path("steps").item(other).field("message").field(field);
+            draft.edit(file, |text| {
+                value.map_or_else(|| edit::remove(text, &at), |value| edit::set(text, &at, value))
+            })?;
+        }
+    }
+    Ok(())
 }
 
 fn share_content(journey: &Value) -> bool {
