@@ -140,8 +140,22 @@ async fn disturb(fixture: &mut ClusterFixture) -> FaultPeriods {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_stays_in_flight_while_its_shard_changes_leader() {
     // Longer than a new leader waits for a node that is silent.
-    let providers = CampaignProviders::with_latency(Duration::from_secs(20)).await;
-    let mut fixture = ClusterFixture::start_with(|config| providers.configure(config)).await;
+    check_message_in_flight(Duration::from_secs(20), false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_stays_in_flight_while_its_replica_moves_away() {
+    check_message_in_flight(Duration::from_secs(12), true).await;
+}
+
+/// Checks that a message is sent once if its shard gets another leader before the provider has responded.
+async fn check_message_in_flight(latency: Duration, moves_replica: bool) {
+    let providers = CampaignProviders::with_latency(latency).await;
+    let mut fixture = ClusterFixture::start_with(|config| {
+        config.nodes += usize::from(moves_replica);
+        providers.configure(config);
+    })
+    .await;
     let campaign = TestCampaign::prepare_for(&fixture, 1).await;
     let customer = campaign::customer(0);
     fixture.client.ingest(vec![track(&customer, "sale", "Sale", &json!({}))]).await;
@@ -152,8 +166,11 @@ async fn a_message_stays_in_flight_while_its_shard_changes_leader() {
     let operator = &campaign.operator;
     let status: Value = serde_json::from_str(&operator.run("cluster status -o json").await).unwrap();
     let leader = &status["shards"][shard as usize]["leader"];
-    let other = status["nodes"].as_array().unwrap().iter().map(|node| &node["id"]).find(|id| *id != leader).unwrap();
-    operator.run(&format!("cluster transfer {shard} --to {other} --wait=60s")).await;
+    let replicas = status["shards"][shard as usize]["replicas"].as_array().unwrap();
+    let mut others = status["nodes"].as_array().unwrap().iter().map(|node| &node["id"]).filter(|id| *id != leader);
+    let other = others.find(|id| !moves_replica || !replicas.contains(id)).unwrap();
+    let command = if moves_replica { format!("move {shard} --from {leader}") } else { format!("transfer {shard}") };
+    operator.run(&format!("cluster {command} --to {other} --wait=60s")).await;
     assert!(fixture.wait_for_agreed_leaders().await.epoch(shard) > before.epoch(shard));
 
     let request = pb::ListMessagesRequest { customer_id: customer, channel: "sms".to_owned(), ..Default::default() };

@@ -158,12 +158,11 @@ impl ShardLeadership {
     /// result is dropped.
     pub async fn step_down_for_shutdown(&self) -> Vec<DeliveryPause> {
         self.wait_for_successors().await;
-        let began = Instant::now();
         let at_rest = self.drain_attempts(ATTEMPT_DRAIN_MAX).await;
         if at_rest.iter().any(|rest| !rest.all_settled) {
             tracing::warn!("a provider has not responded yet: messages in flight may be sent again");
         }
-        wait_for_outcome_queries(began).await;
+        wait_for_outcome_queries(&self.shards.all()).await;
         self.transfer_all(Duration::ZERO).await;
         at_rest
     }

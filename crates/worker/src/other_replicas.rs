@@ -11,9 +11,16 @@ use baton_rpc::peer::attempts::fetch_unrecorded_attempts;
 use baton_rpc::peer::channels::PeerChannels;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
+use jiff::SignedDuration;
+
+use crate::shards::ATTEMPT_DRAIN_MAX;
 
 /// How long a node may take to report its attempts. The shard's messages wait for the response.
 const PEER_CALL_MAX: Duration = Duration::from_secs(1);
+
+/// How long a node is still queried after its replica has moved away: longer than it waits for its attempts.
+const FORMER_REPLICA_QUERIED_FOR: SignedDuration =
+    SignedDuration::from_secs(2 * ATTEMPT_DRAIN_MAX.as_secs().cast_signed());
 
 /// The other nodes, and the connections to them.
 #[derive(Clone)]
@@ -30,12 +37,16 @@ impl ReplicaPeers {
         ShardPeers { shard, peers: self.clone() }
     }
 
-    /// Returns the addresses of a shard's other replicas, including those that are moving away. Any of them may have
-    /// been the leader until just now.
+    /// Returns the addresses of a shard's other replicas, including those that are moving away or have just left. Any
+    /// of them may have been the leader until just now.
     fn addresses(&self, shard: ShardId) -> Vec<String> {
         let topology = self.system.topology();
-        let moving =
-            topology.operations.values().filter(|operation| operation.shard == shard && !operation.state.is_finished());
+        let now = self.system.now();
+        let moving = topology.operations.values().filter(|operation| {
+            operation.shard == shard
+                && (!operation.state.is_finished()
+                    || now.duration_since(operation.changed_at) < FORMER_REPLICA_QUERIED_FOR)
+        });
         let moving = moving.filter_map(|operation| operation.from.map(|from| from.node));
         let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
         let nodes: BTreeSet<_> = placed.map(|placed| placed.node).chain(moving).collect();

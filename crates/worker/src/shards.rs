@@ -20,14 +20,14 @@ use baton_control::suppression::LedReplicas;
 use baton_control::system::SystemGroup;
 use baton_control::system::reconcile::raft_member;
 use baton_control::system::topology::Topology;
-use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_model::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use baton_placement::observed::RaftGroup;
 use baton_ports::replica::ReplicaPort;
 use baton_storage::records::ShardRecord;
 use baton_storage::records::splits::SplitRecord;
 use baton_telemetry::Metrics;
 use tokio::task::{JoinError, spawn_blocking};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::observer::{ShardObserver, apply_lag};
 
@@ -41,10 +41,12 @@ pub(crate) const ATTEMPT_DRAIN_MAX: Duration = Duration::from_secs(15);
 /// The next leader queries the outcomes of those attempts again within this time.
 const OUTCOME_QUERY_WAIT: Duration = Duration::from_millis(500);
 
-/// After a long wait for delivery attempts, gives the shards' new leaders time to query the outcomes.
-pub(crate) async fn wait_for_outcome_queries(began: Instant) {
-    if began.elapsed() > OUTCOME_QUERY_WAIT {
-        sleep(OUTCOME_QUERY_WAIT).await;
+/// Gives the new leaders of these shards time to query the outcomes that only this node knows, if there are any.
+pub(crate) async fn wait_for_outcome_queries(shards: &[Arc<ServedShard>]) {
+    for served in shards {
+        if served.handle.unsettled_attempts(Epoch(0)).await.is_none_or(|attempts| !attempts.is_empty()) {
+            return sleep(OUTCOME_QUERY_WAIT).await;
+        }
     }
 }
 
@@ -239,9 +241,8 @@ impl LocalShards {
     async fn stop_replica(&self, shard: ShardId, replica: ReplicaId, topology: &Topology) -> Result<(), ReplicaError> {
         if let Some(served) = self.get(shard) {
             // The new leader may query these attempts, so the shard stays registered until they have finished.
-            let began = Instant::now();
             let _drained = served.handle.pause_delivery(ATTEMPT_DRAIN_MAX).await;
-            wait_for_outcome_queries(began).await;
+            wait_for_outcome_queries(std::slice::from_ref(&served)).await;
             self.served.write().unwrap_or_else(PoisonError::into_inner).remove(&shard);
             served.handle.stop().await;
         }

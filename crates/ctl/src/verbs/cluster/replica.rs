@@ -13,7 +13,7 @@ use crate::{CliError, ClusterConnection, CommandOutput};
 pub struct ClusterMoveArgs {
     /// Id of the shard
     shard: u32,
-    /// Node to move the replica from; if omitted, the shard gets an additional replica
+    /// Node to move the replica from; omit it to add one to a shard that has fewer than three
     #[arg(long, value_name = "NODE", default_value_t = 0, hide_default_value = true)]
     from: u64,
     /// Node to move the replica to
