@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
+use baton_net::CertificateAuthority;
 use serde_json::Value;
 use tests::caller::TestCaller;
 use tokio::process::Command;
@@ -139,4 +140,22 @@ async fn a_configured_admin_key_counts_when_a_cluster_is_secured() {
     let admin = TestCaller { key: Some(secret), ..TestCaller::new(node.endpoint().to_owned()) };
     let refused = admin.try_run("cluster secure").await.unwrap_err();
     assert!(refused.contains("has no certificate") && !refused.contains("no admin API key"), "{refused}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expired_ca_makes_the_cluster_unhealthy() {
+    let (cluster, _) = start_secured("").await;
+    let now = jiff::Timestamp::now();
+    let day = jiff::SignedDuration::from_hours(24);
+    let ca = CertificateAuthority::create(now - day * 2, day).unwrap();
+    let hosts = ["localhost", "127.0.0.1"].map(str::to_owned);
+    let node = CertificateAuthority::from_key(&ca.key).unwrap().issue(&hosts, now, day * 365).unwrap();
+    for (name, content) in [("ca.pem", ca.certificate), ("node-1.pem", node.certificate), ("node-1.key", node.key)] {
+        fs::write(cluster.ca_certificate().unwrap().with_file_name(name), content).unwrap();
+    }
+    let operator = TestCaller::new(cluster.node(1).socket());
+    eventually("health names the CA", async || {
+        operator.try_run("cluster health").await.err().filter(|output| output.contains("the CA in `tls.ca` expired"))
+    })
+    .await;
 }

@@ -2,9 +2,10 @@
 
 use std::net::SocketAddr;
 
-use baton_local_cluster::ReservedPort;
+use baton_local_cluster::{LocalCluster, LocalClusterConfig, ReservedPort};
 use baton_providers::sink::SmtpSink;
 use serde_json::{Value, json};
+use tests::caller::TestCaller;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 use crate::harness::{NodeProcess, accepted, apply, eventually, get, identify, track};
@@ -29,17 +30,18 @@ steps:
 
 const CUSTOMERS: [&str; 3] = ["ada", "ben", "cleo"];
 
-/// Starts a node that delivers to `relay`, and triggers one email per customer.
-async fn node(relay: SocketAddr, login: &str) -> NodeProcess {
+fn settings(relay: SocketAddr, login: &str) -> String {
     let port = relay.port();
     let relay = format!(
         "type = \"smtp\"\nhost = \"127.0.0.1\"\nport = {port}\nsecurity = \"plaintext\"\nfrom = \"shop@shop.example\""
     );
     let channel = "[delivery.channels.email]\nproviders = [\"relay\"]";
-    let node = NodeProcess::start_with(&format!(
-        "[delivery]\nretry_wait_ms = 100\n[delivery.providers.relay]\n{relay}\n{login}\n{channel}\n"
-    ))
-    .await;
+    format!("[delivery]\nretry_wait_ms = 100\n[delivery.providers.relay]\n{relay}\n{login}\n{channel}\n")
+}
+
+/// Starts a node that delivers to `relay`, and triggers one email per customer.
+async fn node(relay: SocketAddr, login: &str) -> NodeProcess {
+    let node = NodeProcess::start_with(&settings(relay, login)).await;
     apply(&node, DOCUMENTS).await;
     for customer in CUSTOMERS {
         let traits = json!({"email": format!("{customer}@example.org")});
@@ -100,6 +102,32 @@ async fn relay_outage_is_reported_until_it_ends() {
     assert_eq!(health(&node).await, (true, Vec::new()));
     eventually("the log says so", async || (!logged(&node, "a provider has recovered").is_empty()).then_some(())).await;
     assert_eq!(logged(&node, "a provider has recovered").len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_shards_stops_measuring_a_provider_as_failing() {
+    let port = ReservedPort::reserve().unwrap();
+    let mut config = LocalClusterConfig::new(tests::binary::baton(), 3);
+    config.shard_count = 1;
+    config.every_node.settings = settings(port.address(), "").parse().unwrap();
+    let cluster = LocalCluster::start(config).await.unwrap();
+    let operator = TestCaller::new(cluster.node(1).endpoint());
+    operator.apply(DOCUMENTS).await;
+    for customer in CUSTOMERS {
+        operator.run(&format!("event send {customer} Asked --trait email={customer}@example.org")).await;
+    }
+    let is_failing = async |node: usize| {
+        let metrics = get(cluster.node(node).http(), "/metrics").await.unwrap().body;
+        let mut values = metrics.lines().filter_map(|line| line.strip_prefix("baton_provider_failing_seconds{"));
+        values.any(|value| value.rsplit(' ').next().unwrap().parse::<f64>().unwrap() > 0.0)
+    };
+    let leader = eventually("the provider fails", async || {
+        futures::future::join_all((1..=3).map(is_failing)).await.iter().position(|is_failing| *is_failing)
+    })
+    .await
+        + 1;
+    operator.run(&format!("cluster maintenance {leader} --reason network")).await;
+    eventually("the former leader forgets it", async || (!is_failing(leader).await).then_some(())).await;
 }
 
 /// Starts an SMTP server that rejects every login and echoes what it received.

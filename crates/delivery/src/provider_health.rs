@@ -44,6 +44,12 @@ pub struct FailingProvider {
     pub waiting: u64,
 }
 
+impl FailingProvider {
+    fn is_paused(&self) -> bool {
+        self.last_response.ends_with(PAUSED_SUFFIX)
+    }
+}
+
 /// This node's providers, and the state from which their health is reported.
 pub struct ProviderHealth {
     /// Calls the providers.
@@ -98,18 +104,21 @@ impl ProviderHealth {
         failing.collect()
     }
 
-    /// Updates the metrics and logs failing providers until the node stops.
-    pub async fn run_reporter(self: Arc<Self>, list: Arc<SuppressionList>) {
+    /// Updates the metrics and logs failing providers until the node stops. A node that leads no shards sends nothing,
+    /// and so cannot learn that a provider works again. It therefore reports none as failing.
+    pub async fn run_reporter(self: Arc<Self>, list: Arc<SuppressionList>, leads_shards: impl Fn() -> bool) {
         let mut throttle = LogThrottle::default();
         loop {
-            let failing = self.failing();
+            let mut failing = self.failing();
+            failing.retain(|failing| failing.waiting > 0 || leads_shards());
             self.update_metrics(&failing);
             self.measure_delays(&list);
             self.rules.expire();
             for line in throttle.lines(&failing, self.clock.machine_now()) {
                 match line {
-                    LogLine::Failing(FailingProvider { provider, since, last_response: response, waiting, .. }) => {
-                        let paused = response.ends_with(PAUSED_SUFFIX);
+                    LogLine::Failing(failing) => {
+                        let paused = failing.is_paused();
+                        let FailingProvider { provider, since, last_response: response, waiting, .. } = failing;
                         let response = redact_provider_response(&response);
                         tracing::warn!(provider, %since, answer = response, waiting, paused, "a provider is failing");
                     }
@@ -134,12 +143,9 @@ impl ProviderHealth {
         for (provider, total) in self.courier.refused_calls() {
             self.metrics.set_refused_calls(provider, total);
         }
-        let paused = self.courier.failing();
         for (provider, total) in self.courier.unmatched_responses() {
-            self.metrics.recipes.set_paused(
-                provider,
-                paused.iter().any(|(name, failing)| name == provider && failing.is_account_problem),
-            );
+            let is_paused = failing.iter().any(|failing| failing.provider == provider && failing.is_paused());
+            self.metrics.recipes.set_paused(provider, is_paused);
             let responses = self.metrics.recipes.set_unmatched(provider, total);
             if responses > 0 {
                 tracing::warn!(

@@ -48,6 +48,13 @@ impl NodeVitals {
                 format_duration(frozen.as_secs())
             ));
         }
+        // Any other expired certificate is a fault, and makes the node unready. Nodes ignore the expiry of their CA.
+        let expiry =
+            self.readiness.certificate_expiry.borrow().filter(|_| self.readiness.certificate_fault.borrow().is_none());
+        if let Some(expiry) = expiry.filter(|expiry| *expiry <= self.leadership.system.now()) {
+            problems
+                .push(format!("the CA in `tls.ca` expired at {expiry}, so clients may refuse to connect: replace it"));
+        }
         problems.extend(self.readiness.impairment_at(Fitness::Degraded).map(|impairment| impairment.detail));
         problems
     }
@@ -74,7 +81,9 @@ impl NodeVitals {
             }
         }
         let expiry = *self.readiness.certificate_expiry.borrow();
-        if let Some(expiry) = expiry.filter(|expiry| expiry.duration_since(system.now()) < EXPIRY_NOTICE) {
+        let is_near =
+            |expiry: &Timestamp| *expiry > system.now() && expiry.duration_since(system.now()) < EXPIRY_NOTICE;
+        if let Some(expiry) = expiry.filter(is_near) {
             warnings
                 .push(format!("a certificate in `tls.certificate` or `tls.ca` is valid only until {expiry}: renew it"));
         }

@@ -42,7 +42,7 @@ pub struct NodeReadiness {
     /// When this node's certificate chain expires, if it has one.
     pub(super) certificate_expiry: watch::Sender<Option<Timestamp>>,
     /// Why other nodes reject this node's certificate, if they do.
-    certificate_fault: watch::Sender<Option<String>>,
+    pub(super) certificate_fault: watch::Sender<Option<String>>,
     /// Why the files that were to replace this node's certificate cannot be used, if so.
     pub(super) renewal_fault: watch::Sender<Option<String>>,
 }

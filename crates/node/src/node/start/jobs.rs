@@ -126,7 +126,9 @@ fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("old-push-tokens", api, |api| {
             api.list.clone().release_old_tokens(move || api.shards.led_replicas())
         }),
-        Job::continuous("provider-health", api, |api| api.providers.clone().run_reporter(api.list.clone())),
+        Job::continuous("provider-health", api, |api| {
+            api.providers.clone().run_reporter(api.list.clone(), move || !api.shards.led_replicas().is_empty())
+        }),
         Job::continuous("provider-rates", api, |api| {
             baton_jobs::rates::share(api.providers.clone(), api.customers.clone())
         }),
