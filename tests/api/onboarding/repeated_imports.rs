@@ -100,9 +100,9 @@ async fn a_later_import_keeps_ids_types_and_tags() {
     let traits = json!({"email": "old@x.org", "points": "5", "joined": "03/24/2020"});
     shop.event(json!({"customer_id": "'7001", "type": "identify", "traits": traits})).await;
     let file = |tag: &str| {
-        let rest = format!("yes,7,04/25/2021,85.5,11/30/1985,{tag}");
+        let rest = format!("yes,7,04/25/2021,85.5,11/30/1985,03/24,{tag}");
         format!(
-            "Customer ID,Email,Newsletter,Points,Joined,Spent,Born,Tags\n'7001,old@x.org,{rest}\n'7002,new@x.org,{rest}"
+            "Customer ID,Email,Newsletter,Points,Joined,Spent,Born,Birthday,Tags\n'7001,old@x.org,{rest}\n'7002,new@x.org,{rest}"
         )
     };
     assert_eq!(shop.import(&file("vip"), "").await["created"], 1);
@@ -110,7 +110,7 @@ async fn a_later_import_keeps_ids_types_and_tags() {
     assert_eq!(shop.import(&file("webinar"), "--add-tags").await["updated"], 2);
     shop.import("Email,Status,Tags,Updated At\nnew@x.org,active,older,2020-01-01", "--add-tags").await;
     let expected = json!({"email": "new@x.org", "points": "7", "joined": "04/25/2021", "spent": 85.5,
-        "born": "1985-11-30", "tags": ["vip", "webinar", "older"]});
+        "born": "1985-11-30", "birthday": "--03-24", "tags": ["vip", "webinar", "older"]});
     assert_eq!(shop.traits("7002").await, expected);
 
     shop.caller.run("customer edit 7002 --remove-tag older").await;

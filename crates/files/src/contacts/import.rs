@@ -297,10 +297,11 @@ impl ContactImport {
     }
 }
 
-/// Whether a value is written as an import stores a date or a time.
+/// Whether a value is written as an import stores a time, a date, or a day without a year.
 fn is_stored_date(value: &str) -> bool {
+    let day = value.strip_prefix("--").map_or_else(|| value.to_owned(), |day| format!("2000-{day}"));
     value.parse::<jiff::Timestamp>().is_ok()
-        || value.parse::<jiff::civil::Date>().is_ok_and(|date| date.to_string() == value)
+        || day.parse::<jiff::civil::Date>().is_ok_and(|date| date.to_string() == day)
 }
 
 impl Batch {
