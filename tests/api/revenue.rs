@@ -292,3 +292,48 @@ async fn an_edited_measure_starts_again() {
     shop.ingest(event_for_each(0..1, "Bought", &json!({"items": 2}))).await;
     assert_eq!(columns(&shop.json("measure size").await["rows"], &["count", "sum"]), json!([[1, 2]]));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_median_is_interpolated_and_new_buckets_get_a_warning() {
+    let measure = "{kind: Measure, id: size, event: Bought, value: event.properties.total}";
+    let shop = StatsFixture::open(1, measure).await;
+    let totals = std::iter::repeat_n(15, 26).chain(21..50);
+    let order = |(number, total): (usize, u32)| track("c0", &number.to_string(), "Bought", &json!({"total": total}));
+    shop.ingest(totals.enumerate().map(order)).await;
+    let median = shop.json("measure size").await["rows"][0]["median"].as_f64().unwrap();
+    assert!((21.0..23.0).contains(&median), "the median is 22, and the mean of its bucket is 35: {median}");
+
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("size.yaml");
+    std::fs::write(&file, measure.replace("event:", "buckets: [15, 30], event:")).unwrap();
+    assert!(shop.caller.run(&format!("apply -f {}", file.display())).await.contains("stay under their old bounds"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refund_after_a_merge_is_taken_from_the_journey_that_got_the_order() {
+    let offer = |id: &str| OFFER.replace("share: 0.5", "share: 0").replace("offer", id).replace("Looked", id);
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{}---{}", offer("first"), offer("second"))).await;
+    for (on, customer, name) in [(2, "c0", "first"), (3, "c1", "second"), (4, "c0", "Bought")] {
+        shop.ingest([track(customer, name, name, &json!({"order": "a", "total": 100}))]).await;
+        shop.advance_to(&day(on)).await;
+    }
+    shop.caller.run("customer merge c1 c0 --reason duplicate").await;
+    shop.ingest([track("c0", "back", "Refunded", &json!({"order": "a", "total": 40}))]).await;
+    let journeys = shop.json("insights").await["journeys"].take();
+    let credited =
+        |id| journeys.as_array().unwrap().iter().find(|it| it["journey"] == id).unwrap()["credited"]["value"].as_f64();
+    assert_eq!(["first", "second"].map(|id| credited(id).unwrap_or(0.0)), [60.0, 0.0], "{journeys}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broadcast_keeps_its_verdict_when_a_price_changes() {
+    let shop = StatsFixture::open(1, REVENUE.trim_end_matches("---\n")).await;
+    shop.ingest(event_for_each(0..300, "Joined", &json!({}))).await;
+    shop.caller.apply(&OFFER.replace("{event: Looked}", &format!("{{schedule: {{at: '{}'}}}}", day(2)))).await;
+    mailing(&shop, 2, Some(json!({"total": 40}))).await;
+    shop.advance_to(&day(16)).await;
+    let before = insight(&shop, "").await;
+    assert_eq!(before["finding"], "pays_off");
+    shop.caller.apply("{kind: Channel, id: bell, type: inbox, cost: 0.5}").await;
+    assert_eq!(insight(&shop, "").await["net_value"], before["net_value"]);
+}

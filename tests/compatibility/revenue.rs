@@ -7,7 +7,7 @@ use baton_customer::{
 };
 use baton_journey::text::SourceText;
 use baton_model::format::DataFormat;
-use baton_model::ids::{DefinitionsVersion, EnrolmentId};
+use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{
     AssignmentWeighting, CounterKey, CounterKind, ExperimentCohort, ObservationHorizon, ParticipantStat, StatsScope,
@@ -21,8 +21,14 @@ use crate::golden::golden;
 use crate::statistics::{check_enrolments, with_experiments};
 use crate::text;
 
-const ORDER: CountedOrder =
-    CountedOrder { message_id_hash: 77, occurred_at: Timestamp::constant(30, 0), version: DefinitionsVersion(4) };
+fn order() -> CountedOrder {
+    CountedOrder {
+        message_id_hash: 77,
+        occurred_at: Timestamp::constant(30, 0),
+        version: DefinitionsVersion(4),
+        touches: vec![SendId(5)],
+    }
+}
 
 /// The golden bytes also pin how its design is computed.
 fn cohort() -> ExperimentCohort {
@@ -82,14 +88,14 @@ fn counted_orders_and_participants_of_trials_match_golden_bytes() {
         cohort: ExperimentCohort { design, ..cohort() },
         ..participant(ParticipantKind::Side)
     });
-    enrolments.analytics.orders.push(ORDER);
+    enrolments.analytics.orders.push(order());
     check_enrolments(&enrolments, DataFormat::ORDER_KEYS, "experiments-4.txt");
 }
 
 #[test]
 fn a_merge_hands_over_counted_orders() {
     let mut state = MergeHandover::default();
-    state.enrolments.analytics.orders.push(ORDER);
+    state.enrolments.analytics.orders.push(order());
     let batch = MergeBatch {
         secondary: "ada".parse().unwrap(),
         is_first: true,

@@ -26,8 +26,8 @@ pub(crate) struct Digest {
     pub items: Vec<Value>,
     /// How many items a message shows at most.
     pub shown_max: usize,
-    /// The origin of each item, followed by those of the items that were only counted. `None` if no item can be
-    /// removed.
+    /// The origin of each item, followed by those of the items that were only counted. `None` below data format
+    /// 10.
     pub origins: Option<Vec<ItemOrigin>>,
 }
 
@@ -84,6 +84,14 @@ impl Digest {
                 self.origins.is_some() && bytes <= SPARE_BYTES_MAX
             });
             self.items.truncate(self.shown_max.saturating_add(spare.count()));
+        }
+    }
+
+    /// Forgets the spare items, and the origins of all that a message does not show.
+    pub fn keep_only_shown(&mut self) {
+        self.items.truncate(self.shown_max);
+        if let Some(origins) = &mut self.origins {
+            origins.truncate(self.items.len());
         }
     }
 

@@ -68,6 +68,7 @@ pub use history_row::{EventArrival, HistoryInput, HistoryRow, MessageReport};
 pub use merge::subscribers::{identity_from_history, is_unverified};
 pub use merge::{CrossCustomerRequest, CrossCustomerTask, MergeBatch, MergeStep, explain_merge_refusal};
 pub use phases::goals::goal_value;
+pub use phases::measures::histogram_bounds;
 pub use profile::device::{DEVICE_REMOVED, registered_device, token_in};
 pub use profile::imported::{ImportedConsent, UNDONE_IMPORT};
 pub use profile::parts::was_tag_removed_after;

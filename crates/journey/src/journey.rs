@@ -125,7 +125,12 @@ impl Journey {
 
     /// Whether it answers an event without waiting, and its author has not said what a second event should do.
     pub fn is_plain_notice(&self) -> bool {
-        self.entry.is_keyless_event() && self.reentry.is_default && !self.steps.iter().any(|step| step.kind.is_wait())
+        self.entry.is_keyless_event() && self.reentry.is_default && !self.has_wait()
+    }
+
+    /// Whether it has a step that waits, such as a delay.
+    pub fn has_wait(&self) -> bool {
+        self.steps.iter().any(|step| step.kind.is_wait())
     }
 
     /// The template that `MessageService/Send` may send through this journey.

@@ -53,6 +53,14 @@ async fn each_mistake_has_its_code_and_position() {
     let experiment = ", holdout: {share: 0.1}, goal: {event: Consent Changed, within: 7d}";
     shop.apply(&offer(&linked, experiment)).await;
     check(offer(&linked, &experiment.replace("7d", "9d")), &["verdict_restarts {kind:"]).await;
+    let loans = |rest: &str| {
+        format!(
+            "{{kind: Journey, id: loans, category: service, entry: {{event: Due, key: event.properties.id}}, {rest}}}"
+        )
+    };
+    shop.apply(&loans("steps: [{id: collect, digest: {window: {fixed: 1h}}}, {id: end, exit: done}]")).await;
+    let redirected = loans("steps: [{id: end, exit: done}], running: {policy: follow, redirects: {collect: end}}");
+    assert!(shop.run("apply", &redirected).await.contains("reaches `end` only once"));
     let shared = format!("{}\n---\n{}", note("*|FNAME|* {{ customer.city }}"), journey("other", "entry: {api: true}"));
     let applied = shop.run("apply", &shared).await;
     for words in ["2 documents published", "also affects the journey `offer`", "merge tag", "no unsubscribe link"] {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use baton_customer::histogram_bounds;
 use baton_jobs::unknown_id_error;
 use baton_journey::measure::{EventMeasure, MeasuredQuantity};
 use baton_model::text_id::MeasureId;
@@ -42,7 +43,12 @@ impl InsightService {
         };
         let merge = |parts: Vec<pb::GetMeasuresResponse>| {
             let zone = parts[0].zone.clone();
-            let rows = sum(limit_groups(sum(parts.into_iter().flat_map(|part| part.rows))));
+            let mut rows = sum(limit_groups(sum(parts.into_iter().flat_map(|part| part.rows))));
+            let library = self.0.definitions.newest();
+            for row in rows.iter_mut().filter(|row| row.mean.is_some()) {
+                let measure = library.current().measures.get(row.measure.as_str());
+                row.median = median(&row.buckets, measure.map_or(&[], |measure| histogram_bounds(measure)));
+            }
             check_size(rows.len())?;
             Ok(pb::GetMeasuresResponse { rows, zone })
         };
@@ -160,13 +166,24 @@ fn sum(rows: impl IntoIterator<Item = pb::MeasureResult>) -> Vec<pb::MeasureResu
     let complete = |mut row: pb::MeasureResult| {
         row.count = row.buckets.last().map_or(0, |last| last.cumulative_count);
         row.sum = row.buckets.iter().fold(0.0, |sum, bucket| sum + bucket.sum);
-        let middle =
-            row.buckets.iter().find(|bucket| 2 * bucket.cumulative_count >= row.count).filter(|_| row.unit != "count");
-        (row.mean, row.median) =
-            middle.map(|middle| (row.sum / row.count as f64, middle.sum / middle.count as f64)).unzip();
+        row.mean = (row.count > 0 && row.unit != "count").then(|| row.sum / row.count as f64);
         row
     };
     sums.into_values().map(complete).collect()
+}
+
+/// Estimates the median. The values of its bucket are taken to be spread evenly around their mean, as widely as the
+/// `bounds` allow. That is exact for a single value, and for values that all equal the upper bound, as on a scale.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+fn median(buckets: &[pb::Bucket], bounds: &[f64]) -> Option<f64> {
+    let total = buckets.last()?.cumulative_count;
+    let middle = buckets.iter().find(|bucket| bucket.count > 0 && 2 * bucket.cumulative_count >= total)?;
+    let count = middle.count as f64;
+    let mean = middle.sum / count;
+    let lower = bounds.iter().copied().rfind(|bound| *bound < mean).unwrap_or(mean.min(0.0));
+    let half_width = (mean - lower).min(middle.up_to.map_or(f64::MAX, |upper| upper - mean));
+    let rank = (total as f64 / 2.0 - (middle.cumulative_count - middle.count) as f64).clamp(0.5, count - 0.5);
+    Some(mean + half_width * (2.0 * rank / count - 1.0))
 }
 
 /// Renames all groups but the most frequent ones. Each shard has kept its own first groups apart, so together they may

@@ -10,6 +10,7 @@ use baton_journey::journey::{Journey, RunningPolicy};
 use baton_journey::publish::{broadcast_warnings, likely_mistakes};
 use baton_journey::references::{DocumentDependents, DocumentKey};
 use baton_journey::step::message::MessageStep;
+use baton_journey::step::{JourneyStep, StepKind};
 use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::plural::agreeing;
@@ -60,6 +61,7 @@ impl PublishDiff<'_> {
                 warnings.push(document.diagnostic(DiagnosticCode::AffectsOthers, &DocumentPath::root(), message));
             }
             affected.extend(others);
+            warnings.extend(self.mixed_histogram_warning(document));
         }
         let mut outdated = Vec::new();
         let edited = self.edited_templates();
@@ -75,6 +77,7 @@ impl PublishDiff<'_> {
             }
             if let Some((old, new)) = self.before.journeys.get(id).zip(next.journeys.get(id)) {
                 warnings.extend(verdict_restart_warning(document, old, new));
+                warnings.extend(removed_digest_warning(document, old, new));
                 outdated.extend(outdated_steps(document, old, new, &edited));
             }
         }
@@ -94,6 +97,16 @@ impl PublishDiff<'_> {
                 .collect(),
             outdated,
         }
+    }
+
+    /// Warns if a measure keeps its results, but gets other buckets.
+    fn mixed_histogram_warning(&self, document: &Document) -> Option<DocumentError> {
+        let id = Some(document.id.as_str()).filter(|_| document.kind == DocumentKind::Measure)?;
+        let (old, new) = self.before.measures.get(id).zip(self.next.definitions.measures.get(id))?;
+        let message = "earlier observations stay under their old bounds, so the histogram and the median are right only \
+                       for the days from tomorrow: give the measure a new id to start again";
+        (old.edition == new.edition && old.bounds != new.bounds)
+            .then(|| document.diagnostic(DiagnosticCode::LikelyMistake, &DocumentPath::root(), message))
     }
 
     /// Returns the ids of the journeys that depend on a document and are not over.
@@ -195,11 +208,29 @@ fn verdict_restart_warning(document: &Document, old: &Journey, new: &Journey) ->
     });
     let holdout = (old.holdout.share > 0.0 && new.holdout.share > 0.0).then_some(None);
     let mut experiments = splits.map(|(_, split)| Some(split)).chain(holdout);
-    (old.window().is_some() && experiments.any(|split| !old.is_testing(new.design(split)))).then(|| {
-        let message =
-            format!("this changes what `{}` tests, so its verdict starts again without the results so far", new.id);
-        document.diagnostic(DiagnosticCode::VerdictRestarts, &DocumentPath::root(), message)
-    })
+    let is_same_broadcast = old.digest == new.digest && new.entry.broadcast().is_some();
+    (old.window().is_some() && !is_same_broadcast && experiments.any(|split| !old.is_testing(new.design(split)))).then(
+        || {
+            let message =
+                format!("this changes what `{}` tests, so its verdict starts again without the results so far", new.id);
+            document.diagnostic(DiagnosticCode::VerdictRestarts, &DocumentPath::root(), message)
+        },
+    )
+}
+
+/// Warns if enrolments leave a digest for another type of step, because each of them stands for all of its items.
+fn removed_digest_warning(document: &Document, old: &Journey, new: &Journey) -> Option<DocumentError> {
+    let is_digest = |step: &JourneyStep| matches!(step.kind, StepKind::Digest(_));
+    let (from, to) = new.running.redirects.iter().find(|(from, to)| {
+        old.find(from).is_some_and(|(_, step)| is_digest(step))
+            && !new.find(to).is_some_and(|(_, step)| is_digest(step))
+    })?;
+    let message = format!(
+        "a customer who waits at the digest `{from}` reaches `{to}` only once, for all their items: print \
+         `context.digest.items` there, or use `policy: pin` so that open digests finish as before"
+    );
+    let path = DocumentPath::root().field("running").field("redirects");
+    Some(document.diagnostic(DiagnosticCode::LikelyMistake, &path, message))
 }
 
 /// Returns the message steps whose new text will not reach customers who are already enrolled.

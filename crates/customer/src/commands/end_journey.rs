@@ -6,7 +6,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 
 use crate::phases::exits::{EnrolmentExit, exit};
-use crate::phases::{fire_timers, pass};
+use crate::phases::{digest_items, fire_timers, pass};
 use crate::stimulus::Stimulus;
 use crate::turn::record::check;
 use crate::turn::{AbortReason, Turn};
@@ -21,7 +21,8 @@ pub(crate) struct EndJourneyArgs {
     pub reason: String,
 }
 
-/// Ends the live enrolments of the journey, or the one with that key.
+/// Ends the live enrolments of the journey, or the one with that key. If that one was merged into a digest, only its
+/// item is removed.
 pub(super) fn run(turn: &mut Turn<'_>, request: &EndJourneyArgs) -> Result<CommandResponse, AbortReason> {
     if matching_enrolments(turn, request).is_empty() {
         return Err(AbortReason::Unknown);
@@ -39,7 +40,10 @@ pub(super) fn run(turn: &mut Turn<'_>, request: &EndJourneyArgs) -> Result<Comma
         HistoryInput::JourneyEnded { journey, key, by, reason },
     );
     for id in &ended {
-        exit(turn, *id, ending(&detail));
+        let journey = turn.enrolment(*id).and_then(|it| turn.journey_of(it)).filter(|_| request.key.is_some());
+        if journey.and_then(|it| digest_items::remove_key(turn, &it, *id, request.key.as_ref())) != Some(false) {
+            exit(turn, *id, ending(&detail));
+        }
     }
     pass::react(turn, Stimulus::FactsChanged);
     Ok(CommandResponse::Ended(ended))
@@ -53,7 +57,8 @@ fn ending(detail: &str) -> EnrolmentExit {
 
 fn matching_enrolments(turn: &Turn<'_>, request: &EndJourneyArgs) -> Vec<EnrolmentId> {
     let is_match = |enrolment: &&Enrolment| {
-        enrolment.journey == request.journey && (request.key.is_none() || enrolment.key == request.key)
+        enrolment.journey == request.journey
+            && request.key.as_ref().is_none_or(|key| digest_items::stands_for(turn, enrolment, key))
     };
     turn.state.enrolments.live.values().filter(is_match).map(|enrolment| enrolment.id).collect()
 }

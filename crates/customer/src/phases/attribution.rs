@@ -11,7 +11,7 @@ use baton_journey::goal::Goal;
 use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::ids::EnrolmentId;
+use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_stats::{AttributionModel, CounterKind, CounterValue};
 use jiff::Timestamp;
@@ -21,9 +21,10 @@ use super::goals::{GoalSignal, concerns};
 use super::revenue;
 use crate::turn::Turn;
 
-/// Credits the messages that went out before an event. A refund is taken from those that its order has credited.
-pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
-    let Some(event) = signal.event().filter(|_| !reached.is_empty()) else { return };
+/// Credits the messages that went out before an event, and returns them. A refund is taken from those that its order
+/// has credited.
+pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) -> Vec<SendId> {
+    let Some(event) = signal.event().filter(|_| !reached.is_empty()) else { return Vec::new() };
     // An order is worth something even if the goal of the message's journey has no value.
     let known = reached.iter().find_map(|goal| goal.value);
     let fallback =
@@ -34,6 +35,11 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
         let others = other_goals(turn, event, reached).filter(|(_, goal)| goal.revenue.is_none());
         values.extend(others.map(|(id, goal)| (id, if goal.value.is_some() { 0.0 } else { fallback })));
     }
+    let credited = turn.state.enrolments.analytics.touches_of(event).filter(|_| signal.is_refund());
+    let is_eligible = |send: &OutboundMessage| match &credited {
+        Some(credited) => credited.contains(&send.id),
+        None => !(turn.supports(DataFormat::ORDER_KEYS) && had_failed(send, event)),
+    };
     let mut touches = Vec::new();
     for (enrolment, value) in values {
         let mut messages = BTreeSet::new();
@@ -41,7 +47,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
             // A message to several devices is one touch.
             if let Some(at) = sent_before(&send, event)
                 .filter(|_| send.kind.channel.as_str() != CALL_CHANNEL && send.kind.is_to_customer())
-                && !(turn.supports(DataFormat::ORDER_KEYS) && had_failed(&send, event))
+                && is_eligible(&send)
                 && messages.insert((send.kind.step.clone(), send.visit, send.kind.channel.clone()))
             {
                 touches.push((at, send.id, value));
@@ -50,7 +56,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
     }
     touches.sort_by_key(|(at, send, _)| (*at, *send));
     let (Some(first), Some(last), Ok(count)) = (touches.first(), touches.last(), u32::try_from(touches.len())) else {
-        return;
+        return Vec::new();
     };
     let conversion = if signal.is_refund() { 0 } else { AttributionModel::WHOLE };
     let whole =
@@ -67,13 +73,16 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
     for (attribution, (send, amount)) in ends.into_iter().chain(shares) {
         turn.count_message(send, event.occurred_at, CounterKind::Credited(attribution), amount);
     }
+    touches.iter().map(|(_, send, _)| *send).collect()
 }
 
 /// Like `credit`, for an event that was sent under another id before a merge. Skips it if it may have credited a
 /// message there.
-pub(super) fn credit_missed(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
+pub(super) fn credit_missed(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) -> Vec<SendId> {
     if !reached.is_empty() && signal.event().is_some_and(|event| other_goals(turn, event, reached).next().is_none()) {
-        credit(turn, signal, reached);
+        credit(turn, signal, reached)
+    } else {
+        Vec::new()
     }
 }
 
@@ -103,10 +112,9 @@ fn sent_before(send: &OutboundMessage, event: &StoredEvent) -> Option<Timestamp>
     send.counted_at().filter(|at| at.as_second() <= event.occurred_at.as_second() && *at <= event.received_at)
 }
 
-/// Whether the message had bounced or was undelivered when the event arrived. Later reports do not count, so that a
-/// refund finds the messages that its order has credited.
+/// Whether the message had bounced or was undelivered when the event arrived.
 fn had_failed(send: &OutboundMessage, event: &StoredEvent) -> bool {
     let is_reported = |status| send.reached_at(status).is_some_and(|at| at <= event.received_at);
-    (is_reported(MessageStatus::Bounced) || is_reported(MessageStatus::Undelivered))
-        && !is_reported(MessageStatus::Opened)
+    let is_undelivered = is_reported(MessageStatus::Undelivered) && !is_reported(MessageStatus::Delivered);
+    (is_reported(MessageStatus::Bounced) || is_undelivered) && !is_reported(MessageStatus::Opened)
 }

@@ -60,11 +60,29 @@ pub(super) fn withdraw(turn: &mut Turn<'_>, journey: &Journey, key: Option<&Corr
     let may_collect = |enrolment: &&Enrolment| enrolment.journey == journey.id && enrolment.context.is_some();
     let collectors: Vec<_> = turn.state.enrolments.live.values().filter(may_collect).map(|it| it.id).collect();
     for id in collectors {
-        let Some(digest) = digest_of(turn, journey, id) else { continue };
-        let matched = select(&digest, &mut |origin, _| origin.key.as_ref() == key);
-        if remove(turn, id, digest, &matched) {
+        if remove_key(turn, journey, id, key) == Some(true) {
             exits::exit(turn, id, EnrolmentExit::from_code(ReasonCode::Restarted, ""));
         }
+    }
+}
+
+/// Like [`apply_event`], for the items with this correlation key.
+pub(crate) fn remove_key(
+    turn: &mut Turn<'_>,
+    journey: &Journey,
+    id: EnrolmentId,
+    key: Option<&CorrelationKey>,
+) -> Option<bool> {
+    let digest = digest_of(turn, journey, id)?;
+    let matched = select(&digest, &mut |origin, _| origin.key.as_ref() == key);
+    Some(remove(turn, id, digest, &matched))
+}
+
+/// Whether the enrolment has this correlation key or, if it has a digest, one of its items has.
+pub(crate) fn stands_for(turn: &Turn<'_>, enrolment: &Enrolment, key: &CorrelationKey) -> bool {
+    match turn.journey_of(enrolment).and_then(|journey| digest_of(turn, &journey, enrolment.id)) {
+        Some(digest) => digest.origins.iter().flatten().any(|origin| origin.key.as_ref() == Some(key)),
+        None => enrolment.key.as_ref() == Some(key),
     }
 }
 

@@ -202,7 +202,7 @@ fn enter(
     }
     let event = &provenance.attach(event);
     if let Some(live) = live {
-        match journey.reentry.on_duplicate_key {
+        match admitted.on_duplicate_key {
             OnDuplicateKey::Ignore => {
                 let reason = Reason::new(ReasonCode::AlreadyLive, live.to_string());
                 refuse(turn, journey, reason, checks);

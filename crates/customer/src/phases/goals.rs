@@ -13,7 +13,7 @@ use baton_journey::revenue::LATENESS_MAX;
 use baton_model::decision::{DecisionOutcome, EnrolmentRef};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::ids::EnrolmentId;
+use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CorrelationKey;
 use baton_model::value::{EncodedFields, Value};
@@ -183,9 +183,9 @@ pub(super) fn finish(
 ) {
     let has_reached_live = !reached.is_empty();
     let counted_before = turn.output.counted.len();
-    settle(turn, GoalSignal::Event(event), reached, missed);
+    let touches = settle(turn, GoalSignal::Event(event), reached, missed);
     if has_reached_live || turn.output.counted.len() > counted_before {
-        revenue::remember_order(turn, event);
+        revenue::remember_order(turn, event, touches);
     }
     let known = |turn: &Turn<'_>| missed.map_or_else(|| revenue::events_up_to(turn, event), MissedEvents::known);
     if is_watching(&turn.state.enrolments)
@@ -215,8 +215,14 @@ fn check_live(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<ReachedGoal> {
 }
 
 /// Checks a signal against ended enrolments and experiments, and then adds its value to journeys and their messages.
-/// An order counts once in each journey, even if the windows of several enrolments contain it.
-fn settle(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: Vec<ReachedGoal>, missed: Option<&MissedEvents<'_>>) {
+/// An order counts once in each journey, even if the windows of several enrolments contain it. Returns the credited
+/// messages.
+fn settle(
+    turn: &mut Turn<'_>,
+    signal: GoalSignal<'_>,
+    reached: Vec<ReachedGoal>,
+    missed: Option<&MissedEvents<'_>>,
+) -> Vec<SendId> {
     let reached = check_others(turn, signal, reached);
     let at = signal.occurred_at(turn);
     let mut journeys = BTreeSet::new();
@@ -234,9 +240,9 @@ fn settle(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: Vec<ReachedGoal>
         }
     }
     if missed.is_some() {
-        attribution::credit_missed(turn, signal, &reached);
+        attribution::credit_missed(turn, signal, &reached)
     } else {
-        attribution::credit(turn, signal, &reached);
+        attribution::credit(turn, signal, &reached)
     }
 }
 

@@ -95,19 +95,23 @@ fn measure_quantity(
     Some(value)
 }
 
-fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: EvaluationView<'_>) -> CounterKind {
-    let bounds: &[f64] = match &measure.quantity {
+/// Returns the upper bounds of a measure's buckets: its own, or the default for its quantity.
+pub fn histogram_bounds(measure: &EventMeasure) -> &[f64] {
+    match &measure.quantity {
         _ if !measure.bounds.is_empty() => &measure.bounds,
         MeasuredQuantity::Count => &[],
         MeasuredQuantity::Value(_) => &NUMBER_BOUNDS,
         MeasuredQuantity::Duration { .. } => &DURATION_BOUNDS,
-    };
+    }
+}
+
+fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: EvaluationView<'_>) -> CounterKind {
     let group = match measure.by.as_ref().and_then(|by| turn.value(by, view)) {
         Some(Value::String(text)) => one_line(&text, GROUP_CHARS_MAX),
         Some(other @ (Value::Bool(_) | Value::Int(_) | Value::Double(_))) => other.to_string(),
         _ => String::new(),
     };
-    CounterKind::Observed { group, up_to: BucketBound::for_value(value, bounds) }
+    CounterKind::Observed { group, up_to: BucketBound::for_value(value, histogram_bounds(measure)) }
 }
 
 fn store_stopwatch(turn: &mut Turn<'_>, key: StopwatchKey, stopwatch: Stopwatch) {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use baton_journey::revenue::Revenue;
 use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
-use baton_model::ids::DefinitionsVersion;
+use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::text_id::CorrelationKey;
 use baton_model::value::Value;
 use baton_rules::Expression;
@@ -85,8 +85,9 @@ pub(super) fn events_up_to(turn: &Turn<'_>, last: &StoredEvent) -> Vec<Arc<Store
     events
 }
 
-/// If an event that was just counted is an order that can be refunded, remembers the documents that applied to it.
-pub(super) fn remember_order(turn: &mut Turn<'_>, event: &StoredEvent) {
+/// If an event that was just counted is an order that can be refunded, remembers the documents that applied to it,
+/// and the messages that it has credited.
+pub(super) fn remember_order(turn: &mut Turn<'_>, event: &StoredEvent, touches: Vec<SendId>) {
     let is_refundable = |revenue: &Revenue| revenue.refund.is_some() && revenue.orders.name == event.name;
     if !turn.supports(DataFormat::ORDER_KEYS) || !turn.current.revenue.as_deref().is_some_and(is_refundable) {
         return;
@@ -94,7 +95,7 @@ pub(super) fn remember_order(turn: &mut Turn<'_>, event: &StoredEvent) {
     let analytics = &mut Arc::make_mut(&mut turn.state.enrolments).analytics;
     let retention = turn.environment.settings.history_retention;
     analytics.orders.retain(|order| turn.at.duration_since(order.occurred_at) <= retention);
-    analytics.add_order(CountedOrder::new(event, turn.current.version));
+    analytics.add_order(CountedOrder::new(event, turn.current.version, touches));
 }
 
 /// The order that is refunded now that this event is known, and which share of it. The event is a refund, or an order

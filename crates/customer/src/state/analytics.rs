@@ -22,8 +22,9 @@ pub struct AnalyticsState {
     pub orders: Vec<CountedOrder>,
 }
 
-/// An order that was added to statistics. Its refunds are counted under the same documents, whatever has changed since.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// An order that was added to statistics. Its refunds are counted under the same documents and for the same messages,
+/// whatever has changed since.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountedOrder {
     /// The hash of its message id.
     pub message_id_hash: u64,
@@ -31,11 +32,13 @@ pub struct CountedOrder {
     pub occurred_at: Timestamp,
     /// The documents under which it was counted.
     pub version: DefinitionsVersion,
+    /// The messages that it has credited.
+    pub touches: Vec<SendId>,
 }
 
 impl CountedOrder {
-    pub(crate) fn new(order: &StoredEvent, version: DefinitionsVersion) -> Self {
-        Self { message_id_hash: message_id_hash(order), occurred_at: order.occurred_at, version }
+    pub(crate) fn new(order: &StoredEvent, version: DefinitionsVersion, touches: Vec<SendId>) -> Self {
+        Self { message_id_hash: message_id_hash(order), occurred_at: order.occurred_at, version, touches }
     }
 }
 
@@ -70,11 +73,19 @@ impl AnalyticsState {
 
     /// The documents under which an order was counted, if that is known.
     pub(crate) fn version_of(&self, order: &StoredEvent) -> Option<DefinitionsVersion> {
+        self.entries_of(order).next().map(|known| known.version)
+    }
+
+    /// The messages that an order has credited, if that is known.
+    pub(crate) fn touches_of(&self, order: &StoredEvent) -> Option<Vec<SendId>> {
+        self.version_of(order)?;
+        Some(self.entries_of(order).flat_map(|known| &known.touches).copied().collect())
+    }
+
+    /// After a merge, an order has an entry for each id under which it was counted.
+    fn entries_of(&self, order: &StoredEvent) -> impl Iterator<Item = &CountedOrder> {
         let identity = (message_id_hash(order), order.occurred_at);
-        self.orders
-            .iter()
-            .find(|known| (known.message_id_hash, known.occurred_at) == identity)
-            .map(|known| known.version)
+        self.orders.iter().filter(move |known| (known.message_id_hash, known.occurred_at) == identity)
     }
 
     /// Remembers an order. Of two entries for the same order, the earlier one applies.
@@ -97,7 +108,7 @@ impl AnalyticsState {
             self.stopwatches.entry(key.clone()).or_insert(*stopwatch);
         }
         for order in &theirs.orders {
-            self.add_order(*order);
+            self.add_order(order.clone());
         }
     }
 }

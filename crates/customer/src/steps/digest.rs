@@ -43,7 +43,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     }
     let base = step_visit.position.base;
     let deadline = deadline(turn, step_visit, digest, base, base);
-    let origins = has_removable_items(turn, step_visit.journey).then(Vec::new);
+    let origins = turn.supports(DataFormat::EVENT_ORDER).then(Vec::new);
     context::try_store(turn, step_visit.id, Digest { key, origins, ..Digest::default() }.into_context());
     add_items(turn, step_visit.id, &brought, digest);
     if is_past(deadline, base, turn.due) {
@@ -149,18 +149,22 @@ fn add_item(
     step: &DigestStep,
 ) {
     let Some(before) = turn.enrolment(collector).and_then(|it| Digest::from_context(it.context())) else { return };
+    let journey = turn.enrolment(collector).and_then(|it| turn.journey_of(it));
+    let has_removals = journey.is_some_and(|journey| removes_items(&journey));
     for (origin, item) in [(origin, item), (origin, None), (None, None)] {
         let mut digest = before.clone();
         digest.add(origin, item, step);
+        if !has_removals {
+            digest.keep_only_shown();
+        }
         if context::try_store(turn, collector, digest.into_context()) {
             return;
         }
     }
 }
 
-/// Whether an exit, a wait or a newer event can remove an item. Only then do the items' origins take up room.
-fn has_removable_items(turn: &Turn<'_>, journey: &Journey) -> bool {
+/// Whether an exit, a wait or a newer event can remove an item. Only then do items that no message shows take up room.
+fn removes_items(journey: &Journey) -> bool {
     let has_wait = journey.steps.iter().any(|step| matches!(step.kind, StepKind::WaitFor(_)));
-    turn.supports(DataFormat::EVENT_ORDER)
-        && (has_wait || !journey.exits.is_empty() || journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore)
+    has_wait || !journey.exits.is_empty() || journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore
 }

@@ -10,6 +10,7 @@ use baton_journey::experiment::{self, ENFORCED, ExperimentStratum, HELD_OUT, Ver
 use baton_journey::goal;
 use baton_journey::journey::Journey;
 use baton_journey::library::DefinitionsLibrary;
+use baton_journey::step::split::SplitStep;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{PolicyId, SegmentId};
 use baton_stats::{
@@ -48,12 +49,30 @@ pub fn experiments(
                 ..outline(journey, &experiment, &strata[0])
             };
             let split = experiment.splits.first().map(|(_, split)| *split);
-            let evidence = participants.evidence.for_design(journey.design(split), *segment);
+            let mut evidence = participants.evidence.for_design(journey.design(split), *segment);
+            if let Some(design) = original_design(library, version, journey, split) {
+                evidence.add(&participants.evidence.for_design(design, *segment));
+            }
             verdicts::prepare(&mut counted, library, version, journey, split, &evidence);
             all.push(counted);
         }
     }
     all
+}
+
+/// Returns the design that a broadcast was published with, if prices or the definition of revenue have changed it since.
+/// Nobody enters a broadcast twice, so its verdict could never start again.
+fn original_design(
+    library: &DefinitionsLibrary,
+    version: DefinitionsVersion,
+    journey: &Journey,
+    split: Option<&SplitStep>,
+) -> Option<u64> {
+    journey.entry.broadcast()?;
+    let original = library.version(version)?.journeys.get(&journey.id)?;
+    let currency = |journey: &Journey| journey.revenue().map(|revenue| revenue.currency.clone());
+    let design = original.design(split);
+    (design != journey.design(split) && currency(original) == currency(journey)).then_some(design)
 }
 
 fn outline(

@@ -40,7 +40,7 @@ layout_struct!(UnitTrial { version, segments, converted, value, watch, stratum }
 layout_struct!(TrialStratum { version, weighting, until });
 layout_enum!(ConversionWatch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
 layout_struct!(AnalyticsState { cohorts, stopwatches, clicks } without { orders });
-layout_struct!(CountedOrder { message_id_hash, occurred_at, version });
+layout_struct!(CountedOrder { message_id_hash, occurred_at, version, touches });
 layout_struct!(Stopwatch { started_at, is_completed });
 
 /// Precedes the id of a policy, from layout version 7 on. A journey's id starts with its length, which is never 0.

@@ -13,11 +13,10 @@ use baton_model::send::Category;
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::Enrolment;
-use crate::Enrolments;
 use crate::phases::{event_order, exits, patterns};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
+use crate::{Enrolment, Enrolments, WaitState};
 
 /// In debug builds, a decision panics when it tries to enter a journey with this id. Tests use it to make decisions
 /// fail.
@@ -35,6 +34,7 @@ pub(super) struct AdmittedEntry {
     /// The live enrolment with the same key, to which `on_duplicate_key` applies. Only a restart counts as an entry,
     /// which re-entry rules can refuse.
     pub live: Option<EnrolmentId>,
+    pub on_duplicate_key: OnDuplicateKey,
     /// When time alone can next change the value of an exit rule.
     pub exit_flip: Option<Timestamp>,
 }
@@ -86,11 +86,12 @@ pub(super) fn admit(
     }
     let live = find_live(turn, journey, key.as_ref());
     event_order::check_entry(turn, journey, event, key.as_ref(), live)?;
-    if live.is_some() && journey.reentry.on_duplicate_key != OnDuplicateKey::Restart {
-        if journey.reentry.on_duplicate_key == OnDuplicateKey::Update {
+    let on_duplicate_key = on_duplicate_key(turn, journey, live);
+    if live.is_some() && on_duplicate_key != OnDuplicateKey::Restart {
+        if on_duplicate_key == OnDuplicateKey::Update {
             check_state_size(turn, journey, event, live)?;
         }
-        return Ok(AdmittedEntry { key, live, exit_flip: None });
+        return Ok(AdmittedEntry { key, live, on_duplicate_key, exit_flip: None });
     }
     check_reentry(turn, journey, key.as_ref())?;
     check_concurrency(turn, journey)?;
@@ -104,7 +105,19 @@ pub(super) fn admit(
     if live.is_none() && is_held_out(turn, journey) {
         return Err(Reason::new(ReasonCode::Holdout, ""));
     }
-    Ok(AdmittedEntry { key, live, exit_flip })
+    Ok(AdmittedEntry { key, live, on_duplicate_key, exit_flip })
+}
+
+/// A journey that only changes data runs for each event, unless a pause keeps it from beginning. The newest event then
+/// replaces the waiting one, so that the customer's last choice is applied last.
+fn on_duplicate_key(turn: &Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> OnDuplicateKey {
+    let is_held_back = |live: &Enrolment| live.position.waiting == WaitState::Arriving && turn.is_paused(live);
+    let is_replaced = live.and_then(|id| turn.enrolment(id)).is_some_and(is_held_back)
+        && journey.reentry.is_default
+        && !journey.has_message_step()
+        && !journey.has_wait()
+        && turn.supports(DataFormat::EVENT_ORDER);
+    if is_replaced { OnDuplicateKey::Restart } else { journey.reentry.on_duplicate_key }
 }
 
 /// Checks that a journey with messages would not answer an autoresponder, which would answer again.
