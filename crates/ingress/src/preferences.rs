@@ -24,9 +24,11 @@ use baton_journey::definitions::Definitions;
 use baton_model::brand::Brand;
 use baton_model::confirmation::Confirmation;
 use baton_model::event::{Event, EventKind};
+use baton_model::format::DataFormat;
 use baton_model::profile::{ALL_TOPICS, StatedFact, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
+use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::text_id::TopicId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
@@ -293,18 +295,24 @@ impl CustomerPreferences {
     /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that
     /// succeeds.
     async fn count_unsubscribe(&self, target: &UnsubscribeTarget, change: &PreferenceChange) {
-        let leaves = if let PreferenceChange::Choose(chosen) = change {
-            chosen.get(&target.topic) == Some(&false)
-        } else {
-            true
+        let detail = match change {
+            PreferenceChange::Choose(chosen) if chosen.get(&target.topic) != Some(&false) => {
+                let is_left = self.topic_on_channel(target).is_some_and(|id| chosen.get(&id) == Some(&false));
+                (is_left && self.links.system.format() >= DataFormat::BROADCAST_REPORTS).then_some(BY_CHANNEL_CHOICE)
+            }
+            _ => Some(source(change)),
         };
-        let Some(send) = target.send.filter(|_| leaves) else { return };
+        let Some((send, detail)) = target.send.zip(detail.map(str::to_owned)) else { return };
         let customer = target.customer.clone();
-        let detail = source(change).to_owned();
         let report = OutcomeReport { detail, ..OutcomeReport::new(customer, send, MessageStatus::Unsubscribed) };
         if let Err(error) = self.calls.report(report).await {
             tracing::warn!(%error, "cannot attribute an unsubscribe to its message");
         }
+    }
+
+    /// The id of the link's topic on the type of channel that carried the link.
+    fn topic_on_channel(&self, target: &UnsubscribeTarget) -> Option<TopicId> {
+        self.definitions.newest().current().taxonomy.topic_on(&target.topic, target.address.as_ref()?.kind)
     }
 }
 

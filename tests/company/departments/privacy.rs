@@ -1,19 +1,28 @@
 //! The privacy officer exports and erases a customer, and keeps the suppression list.
 
 use serde_json::json;
+use tests::events::identify;
 
 use crate::company::Company;
 
 pub(crate) async fn honour_requests(company: &mut Company) {
     let request = json!({"customer_id": "erased", "reason": "asked by letter"});
     company.act("CustomerService/StartExport", request.clone()).await;
+    for email in ["former@example.com", "erased@example.com"] {
+        company.ingest(vec![identify("erased", email, &json!({"email": email}))]).await;
+        company.advance_hours(1).await;
+    }
     company.track("erased", "Subscription Changed", json!({"topic": "news", "status": "unsubscribed"})).await;
     company.act("CustomerService/Erase", request).await;
     company.ledger.erased.insert("erased");
-    // An older export of the shop still has the person, under another id.
-    let contacts = [json!({"email": "erased@example.com", "customer_id": "erased-again", "subscribed": true})];
+    // Older exports of the shop still have the person, under another id and under a former address.
+    let contacts = [
+        json!({"email": "erased@example.com", "customer_id": "erased-again", "subscribed": true}),
+        json!({"email": "former@example.com", "subscribed": true}),
+    ];
     let request = json!({"contacts": contacts, "topics": ["news"], "name": "shop.csv"});
-    company.act("ContactService/Import", request).await;
+    let imported = company.act("ContactService/Import", request).await;
+    assert_eq!(imported["results"][1]["change"], "CONTACT_CHANGE_SKIPPED", "{imported}");
     company.ledger.erased.insert("erased-again");
     company.act("CustomerService/Erase", json!({"customer_id": "mistyped", "reason": "asked by phone"})).await;
     company.act("CustomerService/Allow", json!({"customer_id": "mistyped"})).await;

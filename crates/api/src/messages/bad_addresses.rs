@@ -11,7 +11,7 @@ use baton_model::permission::Preference;
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::suppression::{
-    CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
+    BY_CHANNEL_CHOICE, CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, TopicId};
@@ -37,9 +37,7 @@ impl MessageService {
         report: &OutcomeReport,
     ) -> Result<(), QueryError> {
         // The unsubscribe page has already updated the list, and knows the scope better.
-        if action(send.kind.topic.as_ref(), report.status).is_none()
-            || [BY_LINK, BY_PAGE].contains(&report.detail.as_str())
-        {
+        if action(send.kind.topic.as_ref(), report.status).is_none() || is_from_page(report) {
             return Ok(());
         }
         let id = send.kind.channel.clone();
@@ -106,7 +104,7 @@ impl MessageService {
         let read =
             move |records: &dyn Records| Ok((erasures::tombstone(records, id)?, has_customer(records, &customer)?));
         let (tombstone, has_returned) = self.customers.read(&report.customer, read).await?;
-        let Some(mut tombstone) = tombstone.filter(|_| ![BY_LINK, BY_PAGE].contains(&report.detail.as_str())) else {
+        let Some(mut tombstone) = tombstone.filter(|_| !is_from_page(report)) else {
             return Err(missing);
         };
         if report.status != MessageStatus::Bounced && (tombstone.allowed.is_none() || has_returned) {
@@ -187,6 +185,10 @@ impl MessageService {
         });
         search.await
     }
+}
+
+fn is_from_page(report: &OutcomeReport) -> bool {
+    [BY_LINK, BY_PAGE, BY_CHANNEL_CHOICE].contains(&report.detail.as_str())
 }
 
 fn action(topic: Option<&TopicId>, status: MessageStatus) -> Option<SuppressionAction> {

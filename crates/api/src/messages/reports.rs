@@ -7,6 +7,7 @@ use baton_model::ids::SendId;
 use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{MessageStatus, SendState};
+use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::text_id::CustomerId;
 use baton_model::tracking::{OpenedBy, ReportOrigin, has_machine_mark, link_name};
 use baton_ports::errors::QueryError;
@@ -84,10 +85,13 @@ impl MessageService {
             }
             None => is_known,
         };
-        let subscription = known.sections().profile.subscription(record.kind.topic.as_ref());
-        let has_resubscribed = subscription
-            .is_some_and(|stated| stated.value == Subscription::Subscribed && at.is_none_or(|at| stated.at <= at));
-        let is_known = is_known && !(status == MessageStatus::Unsubscribed && has_resubscribed);
+        // The customer may have subscribed again, or have left only one type of channel.
+        let is_subscribed = match known.sections().profile.subscription(record.kind.topic.as_ref()) {
+            Some(stated) => stated.value == Subscription::Subscribed && at.is_none_or(|at| stated.at <= at),
+            None => record.kind.topic.is_some(),
+        };
+        let ends_subscription = status == MessageStatus::Unsubscribed && is_subscribed && detail != BY_CHANNEL_CHOICE;
+        let is_known = is_known && !ends_subscription;
         let is_first_person =
             known.sections().ledger.sends().opened_by(&record) == Some(OpenedBy::Machine) && !has_machine_mark(&detail);
         let is_known = is_known && !(is_first_person && status != MessageStatus::Unsubscribed);

@@ -12,6 +12,7 @@ use baton_model::permission::Preference;
 use baton_model::profile::{BlockedAddress, FormerAddress, Profile, StatedFact, Subscription};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage};
+use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::time::saturating_add;
 use baton_model::tracking::{OpenedBy, has_machine_mark, link_name};
@@ -113,7 +114,7 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
                 suppress_address(turn, &send, change);
             }
             // This applies even to a repeated report, because the customer may have subscribed again in between.
-            MessageStatus::Unsubscribed => unsubscribe(turn, &send, change),
+            MessageStatus::Unsubscribed if change.source != BY_CHANNEL_CHOICE => unsubscribe(turn, &send, change),
             _ => {}
         }
         let is_new = |status: &MessageStatus| {
