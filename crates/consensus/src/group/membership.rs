@@ -26,7 +26,7 @@ const CATCH_UP_MAX: Duration = Duration::from_millis(200);
 /// The membership of a Raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GroupMembers {
-    /// The replicas that vote.
+    /// The replicas that vote. In joint consensus, these are the old and the new voters together.
     pub voters: BTreeSet<ReplicaId>,
     /// All members: voters and learners.
     pub all: BTreeMap<ReplicaId, MemberLocation>,
@@ -117,6 +117,14 @@ impl GroupHandle {
             let change = ChangeMembers::ReplaceAllVoters(voters);
             self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(MembershipChangeError::from_raft)
         })
+    }
+
+    /// Completes a change of voters that was interrupted in joint consensus, with the voters that it was to have.
+    pub fn finish_joint_consensus(&self) -> BoxFuture<'_, Result<(), MembershipChangeError>> {
+        let metrics = self.inner.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let target = metrics.membership_config.membership().get_joint_config().last();
+        self.change_voters(target.into_iter().flatten().copied().map(ReplicaId).collect())
     }
 
     /// Returns the last index at which each member's log is known to match this leader's. Empty on a follower.

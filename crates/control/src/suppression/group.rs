@@ -132,7 +132,7 @@ impl SuppressionList {
             group.add_learner(node.system_replica, raft_member(node)).await?;
         }
         if members.joint {
-            return group.change_voters(members.voters).await;
+            return group.finish_joint_consensus().await;
         }
         // A node that is merely missing from a stale topology must not be treated as removed.
         let removed: BTreeSet<ReplicaId> = members

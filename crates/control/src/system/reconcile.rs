@@ -60,7 +60,7 @@ impl SystemGroup {
         }
         if members.joint {
             // Finish a joint consensus that an earlier leader began. Until then, commits need both sets of voters.
-            return Ok(self.group().change_voters(members.voters).await?);
+            return Ok(self.group().finish_joint_consensus().await?);
         }
         let is_known = |replica: &ReplicaId| topology.nodes.values().any(|node| node.system_replica == *replica);
         if let Some(removed) = members.all.keys().find(|replica| !topology.nodes.is_empty() && !is_known(replica)) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::ids::ReplicaId;
+use futures::FutureExt;
 
 use super::network::{TestNetwork, TestPeer, TrafficLog, member, wait_for_leader};
 use super::node::{LeaderWriter, rows};
@@ -56,6 +57,27 @@ async fn a_replica_moves_back_and_forth_between_nodes() {
     }
     // `retire` must be safe to repeat after a crash.
     peers[2].groups.retire(GROUP, &peers[2].records).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_change_ends_with_only_the_new_voters() {
+    let net = TestNetwork::default();
+    let (_peers, groups) = start_three_nodes(&net).await;
+    make_first_leader(&groups).await;
+    let leader = &groups[0];
+    LeaderWriter::new(leader.clone()).await;
+    let mut voters = leader.members().voters;
+    voters.remove(&groups[2].replica_id());
+    // The first poll begins the joint consensus, and nothing is left to end it.
+    assert!(leader.change_voters(voters.clone()).now_or_never().is_none());
+    let is_joint = async {
+        while !(leader.members().joint && leader.members().committed) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(WAIT, is_joint).await.unwrap();
+    leader.finish_joint_consensus().await.unwrap();
+    assert_eq!((leader.members().joint, leader.members().voters), (false, voters));
 }
 
 #[tokio::test(flavor = "multi_thread")]
