@@ -5,7 +5,8 @@
 //! lets a retry send the same snapshot, whose first parts the member already has.
 //!
 //! The log is not pinned for ever: a snapshot has finitely many parts, and is forgotten when no member accepts any
-//! more.
+//! more. An installed snapshot is not sent again. If its member needs another, the log after it is gone, and the same
+//! one would never be enough.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -33,6 +34,8 @@ struct State {
     pinned: Vec<Weak<SnapshotView>>,
     /// The snapshot of which a part was accepted most recently, and when.
     resumable: Option<(Arc<SnapshotView>, Instant)>,
+    /// The last index of the snapshot that each member has recently installed, and when.
+    installed: BTreeMap<ReplicaId, (u64, Instant)>,
     /// The progress of each unfinished transfer, and when it last advanced.
     progress: BTreeMap<ReplicaId, (SnapshotSendProgress, Instant)>,
 }
@@ -84,8 +87,10 @@ impl OutgoingSnapshots {
         let mut state = self.state();
         let resumable = state.resumable();
         state.pinned.retain(|snapshot| snapshot.strong_count() > 0);
+        state.installed.retain(|_, (_, installed_at)| installed_at.elapsed() < RETENTION);
         let pinned = state.pinned.iter().filter_map(Weak::upgrade);
-        pinned.chain(resumable).filter_map(|snapshot| snapshot.meta.last_log_id).map(|last| last.index).min()
+        let sending = pinned.chain(resumable).filter_map(|snapshot| snapshot.meta.last_log_id).map(|last| last.index);
+        sending.chain(state.installed.values().map(|(index, _)| *index)).min()
     }
 
     fn pin(&self, snapshot: Arc<SnapshotView>) -> (SnapshotMeta, SnapshotData) {
@@ -130,7 +135,8 @@ impl SnapshotPin {
     /// Records that `member` has installed the snapshot.
     pub(crate) fn record_installed(&self, member: ReplicaId) {
         let mut state = self.outgoing.state();
-        state.resumable = Some((Arc::clone(&self.snapshot), Instant::now()));
+        state.resumable.take_if(|(resumable, _)| Arc::ptr_eq(resumable, &self.snapshot));
+        state.installed.extend(self.snapshot.meta.last_log_id.map(|last| (member, (last.index, Instant::now()))));
         state.progress.remove(&member);
     }
 }

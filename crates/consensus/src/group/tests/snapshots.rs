@@ -74,6 +74,10 @@ async fn writes_during_a_transfer_need_no_second_snapshot() {
     net.snapshot_link.set_mode(LinkMode::Open);
     wait_for_rows(&groups, "a=1 k0=2").await;
     assert_eq!(installed_count(&net).await, 1);
+
+    let outgoing = groups[leader].inner().replica.outgoing();
+    wait_until("the installed snapshot is no longer offered", async || outgoing.resumable().is_none()).await;
+    assert!(outgoing.last_index_min().is_some(), "the log after it is still kept");
 }
 
 #[tokio::test(flavor = "multi_thread")]
