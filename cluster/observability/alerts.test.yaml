@@ -235,6 +235,16 @@ tests:
         exp_samples:
           - {labels: '{alertname="BatonJobFails", name="retention"}', value: 1}
 
+  - name: a restored cluster that nobody has released
+    interval: 1m
+    input_series:
+      - {series: 'baton_restore_pending{instance="a"}', values: "1x6"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="BatonRestorePending"}', value: 1}
+
   - name: a node that half works, stalled messages, a corrected clock, and one of two kill switches near its end
     interval: 1m
     input_series:

@@ -151,6 +151,13 @@ groups:
         annotations:
           summary: "A clock was set back, so timers do not fire for another {{ $value | humanizeDuration }}"
           read: "docs/operations/troubleshooting.md#a-clock-is-wrong"
+      - alert: BatonRestorePending
+        expr: max by (job, cluster) (baton_restore_pending) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster sends no messages, because it is waiting for its restore or its release"
+          read: "docs/operations/backup.md#restore-a-cluster"
       - alert: BatonKillSwitchExpires
         expr: max by (job, cluster, scope) (baton_kill_switch_remaining_seconds) <= 3600
         labels: {severity: warning}

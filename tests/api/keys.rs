@@ -133,6 +133,16 @@ async fn node_is_unready_while_its_certificate_is_expired() {
     eventually("health says that the renewal has failed", warns).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn health_warns_while_the_certificate_lacks_the_advertised_name() {
+    let (cluster, admin) = start_secured("node.advertise_grpc = 'baton.invalid:7400'").await;
+    let warns = async || admin.run("cluster health").await.contains("does not name `baton.invalid`");
+    eventually("health warns", async || warns().await.then_some(())).await;
+    let certificates = cluster.directory().join("certs");
+    admin.run(&format!("cert node node-1 127.0.0.1 baton.invalid --dir {}", certificates.display())).await;
+    eventually("the warning has gone", async || (!warns().await).then_some(())).await;
+}
+
 #[tokio::test]
 async fn a_configured_admin_key_counts_when_a_cluster_is_secured() {
     let secret = format!("baton_{:032}", 7);

@@ -106,6 +106,11 @@ impl NodeCertificates {
         loaded.verify(&loaded.own, Duration::ZERO).err().as_ref().map(explain)
     }
 
+    /// Returns whether this node's certificate is valid for the host of `host:port`.
+    pub fn matches_host(&self, address: &str) -> bool {
+        self.loaded().own.matches_host(address)
+    }
+
     /// Returns a counter that grows when connections to other nodes should be replaced, before a certificate check
     /// closes them.
     pub fn generation(&self) -> u64 {

@@ -30,9 +30,11 @@ pub(crate) fn load_certificates(config: &Config) -> Result<Option<Arc<NodeCertif
     NodeCertificates::load(CertificateFiles { certificate, key, ca: authority, host }).map(Some)
 }
 
-/// Reloads the files when they change, and reports the certificate's expiry and validity.
+/// Reloads the files when they change, and reports the certificate's expiry and validity. `advertised` is the value of
+/// `node.advertise_grpc`. A certificate that lacks its host is only a warning, because a proxy may have its own.
 pub(crate) async fn watch_certificates(
     certificates: Arc<NodeCertificates>,
+    advertised: String,
     metrics: Arc<Metrics>,
     readiness: Arc<NodeReadiness>,
 ) {
@@ -52,7 +54,19 @@ pub(crate) async fn watch_certificates(
             }
             Ok(false) | Err(_) => {}
         }
-        readiness.set_renewal_fault(read.as_ref().err().filter(|_| has_failed).map(ToString::to_string));
+        let warning = match &read {
+            Err(fault) if has_failed => {
+                Some(format!("the new TLS files cannot be used, so the node would not start again: {fault}"))
+            }
+            _ => (!advertised.is_empty() && !certificates.matches_host(&advertised)).then(|| {
+                format!(
+                    "the certificate does not name `{}`, so clients that connect to `node.advertise_grpc` refuse it: \
+                     renew it with that name",
+                    host_of(&advertised)
+                )
+            }),
+        };
+        readiness.set_certificate_warning(warning);
         has_failed = read.is_err();
     }
 }

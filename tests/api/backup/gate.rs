@@ -61,6 +61,8 @@ async fn a_plain_backup_is_restored_like_an_archive() {
     let event = result(new.node.connection(), did("ben", "Early")).await;
     assert!(format!("{event:?}").contains("no_documents"), "{event:?}");
     assert!(new.refusal("cluster health").await.contains("waiting for its restore"));
+    let is_pending = async || new.operator().get(new.node.http(), "/metrics").await.1.contains("restore_pending 1");
+    assert!(is_pending().await);
 
     std::fs::write(new.file("identity.txt"), IDENTITIES[0]).unwrap();
     let restored = new.json(&format!("restore {backups} --identity {}", new.file("identity.txt"))).await;
@@ -69,8 +71,10 @@ async fn a_plain_backup_is_restored_like_an_archive() {
     assert!(new.run("event names").await.contains("Browsed"));
     assert_eq!(statuses(&new, unsubscribe).await, [200, 404, 200, 401]);
 
+    assert!(is_pending().await);
     new.run("cluster release --failed-at 2026-03-03T00:00:00Z --yes").await;
     new.settle().await;
+    assert!(!is_pending().await);
     assert_eq!(new.sent(), ["ada: Reminder"]);
     assert_eq!(new.subscriptions("ada").await, json!([["offers", "unsubscribed"]]));
 }

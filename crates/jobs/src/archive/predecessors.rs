@@ -72,7 +72,9 @@ impl Archiver {
         for ArchiveHead { round, .. } in ArchiveHead::all_in(self.location().await?).await? {
             let restored = source.filter(|(address, _)| address.rsplit('/').next() == Some(&round.archive));
             if restored.is_some() || *round.lineage.as_ref().unwrap_or(&round.cluster) == lineage {
-                let is_newer = round.restorable_time > topology.restore_source.restored_time;
+                // A backup of survivors has no time, and is as new as any archive can be.
+                let restored_time = topology.restore_source.restored_time;
+                let is_newer = restored_time.is_some() && round.restorable_time > restored_time;
                 let last = restored.map_or(if is_newer { 0 } else { round.number }, |(_, last)| *last);
                 first.predecessors.insert(round.archive, last);
             }

@@ -175,6 +175,7 @@ fn start_vitals(
         started,
         leadership,
         readiness,
+        guard: Arc::clone(&context.guard),
         peers,
         disk,
         free_min_bytes,

@@ -25,6 +25,8 @@ pub struct NodeGauges {
     pub stall_seconds: BTreeMap<&'static str, f64>,
     /// The time until timers fire again after a clock was set back.
     pub timers_frozen_seconds: f64,
+    /// Whether the cluster is waiting for its restore, or for the release after it.
+    pub is_restore_pending: bool,
     /// The time until each kill switch expires, by scope.
     pub kill_switches: BTreeMap<String, Duration>,
     /// The disk's usage, once it has been measured.
@@ -183,6 +185,8 @@ impl GaugeEncoder<'_> {
         self.family("stall", help, seconds, stalls)?;
         let help = "Time until timers fire again after a clock was set back.";
         self.gauge("timers_frozen", help, seconds, &state.timers_frozen_seconds)?;
+        let help = "Whether the cluster is waiting for its restore or its release: 1 or 0.";
+        self.gauge("restore_pending", help, None, &flag(state.is_restore_pending))?;
         let switches =
             state.kill_switches.iter().map(|(scope, left)| (ScopeLabel { scope: scope.clone() }, left.as_secs()));
         self.family("kill_switch_remaining", "Time until a kill switch expires, by scope.", seconds, switches)

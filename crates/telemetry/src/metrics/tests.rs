@@ -65,6 +65,7 @@ fn state() -> NodeGauges {
         is_impaired: true,
         stall_seconds: [("timers", 12.5)].into(),
         timers_frozen_seconds: 3.5,
+        is_restore_pending: true,
         kill_switches: [("everything".to_owned(), std::time::Duration::from_secs(90))].into(),
         is_controller: true,
         system_has_quorum: true,
@@ -87,7 +88,7 @@ fn state() -> NodeGauges {
 }
 
 /// The name, type, unit and help of each family, and one line that it has in [`populated_metrics`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 77] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 78] = [
     ("impaired", "gauge", "", "Whether the node leaves leadership to healthier nodes: 1 or 0.", "impaired 1"),
     (
         "stall_seconds",
@@ -102,6 +103,13 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 77] = [
         "seconds",
         "Time until timers fire again after a clock was set back.",
         "timers_frozen_seconds 3.5",
+    ),
+    (
+        "restore_pending",
+        "gauge",
+        "",
+        "Whether the cluster is waiting for its restore or its release: 1 or 0.",
+        "restore_pending 1",
     ),
     (
         "kill_switch_remaining_seconds",

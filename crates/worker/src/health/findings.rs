@@ -87,9 +87,7 @@ impl NodeVitals {
             warnings
                 .push(format!("a certificate in `tls.certificate` or `tls.ca` is valid only until {expiry}: renew it"));
         }
-        if let Some(fault) = &*self.readiness.renewal_fault.borrow() {
-            warnings.push(format!("the new TLS files cannot be used, so the node would not start again: {fault}"));
-        }
+        warnings.extend(self.readiness.certificate_warning.borrow().clone());
         if system.leader_term().is_some() {
             warnings.extend(system.topology().keyring.keys.values().filter_map(|key| expiring_key(key, system.now())));
             let ending = self.kill_switches().into_iter().filter(|(_, left)| *left <= KILL_SWITCH_NOTICE);

@@ -43,8 +43,8 @@ pub struct NodeReadiness {
     pub(super) certificate_expiry: watch::Sender<Option<Timestamp>>,
     /// Why other nodes reject this node's certificate, if they do.
     pub(super) certificate_fault: watch::Sender<Option<String>>,
-    /// Why the files that were to replace this node's certificate cannot be used, if so.
-    pub(super) renewal_fault: watch::Sender<Option<String>>,
+    /// A mistake in the TLS files that leaves this node ready.
+    pub(super) certificate_warning: watch::Sender<Option<String>>,
 }
 
 impl NodeReadiness {
@@ -67,7 +67,7 @@ impl NodeReadiness {
             fitness: watch::Sender::new((Fitness::Excluded, NodeCondition::default())),
             certificate_expiry: watch::Sender::default(),
             certificate_fault: watch::Sender::default(),
-            renewal_fault: watch::Sender::default(),
+            certificate_warning: watch::Sender::default(),
         }))
     }
 
@@ -99,9 +99,9 @@ impl NodeReadiness {
         self.certificate_fault.send_replace(fault);
     }
 
-    /// Records why the changed files of this node's certificate cannot be used, or `None` if they can.
-    pub fn set_renewal_fault(&self, fault: Option<String>) {
-        self.renewal_fault.send_replace(fault);
+    /// Records a mistake in the TLS files that leaves the node ready, if there is one.
+    pub fn set_certificate_warning(&self, warning: Option<String>) {
+        self.certificate_warning.send_replace(warning);
     }
 
     /// This node's fitness to lead and the measurements behind it, as they change.

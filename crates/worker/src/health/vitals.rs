@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
+use baton_control::access::NodeGatekeeper;
 use baton_control::peer_watch::{PeerHealth, PeerWatch};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId};
@@ -50,6 +51,8 @@ pub struct NodeVitals {
     pub leadership: ShardLeadership,
     /// Whether this node is ready.
     pub readiness: Arc<NodeReadiness>,
+    /// Knows whether the cluster is waiting for its restore.
+    pub guard: Arc<NodeGatekeeper>,
     /// What is known of the other nodes.
     pub peers: Arc<PeerWatch>,
     /// The last measurement of the disk.
@@ -119,6 +122,8 @@ impl NodeVitals {
             is_impaired: matches!(self.leadership.fitness(), Fitness::Degraded | Fitness::Unfit),
             stall_seconds: self.longest_stalls(),
             timers_frozen_seconds: self.timers_frozen_for().as_secs_f64(),
+            is_restore_pending: self.guard.restore_wait().is_some()
+                || (topology.catch_up().is_some() && !topology.restore_source.is_rehearsal),
             kill_switches: self.kill_switches(),
             job_failures: self.readiness.jobs.failure_totals(),
             failing_jobs: self

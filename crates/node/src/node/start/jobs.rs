@@ -87,7 +87,12 @@ fn access(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
     ];
     if let Some(certificates) = context.guard.certificates.clone() {
         jobs.push(Job::continuous("certificates", &(api.clone(), certificates), |(api, certificates)| {
-            watch_certificates(certificates, api.metrics.clone(), api.readiness.clone())
+            watch_certificates(
+                certificates,
+                api.config.node.advertise_grpc.clone(),
+                api.metrics.clone(),
+                api.readiness.clone(),
+            )
         }));
         jobs.push(Job::continuous("unknown-peers", api, |api| {
             api.guard.clone().resolve_unknown_nodes(api.peers.clone(), api.config.cluster.seeds.clone())
