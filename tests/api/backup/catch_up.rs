@@ -121,6 +121,23 @@ async fn resent_events_are_applied_in_time_order_before_anything_is_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_preview_has_a_broadcast_that_was_published_meanwhile() {
+    let old = node(2, BACKUP).await;
+    apply(&old, DOCUMENTS).await;
+    accepted(old.connection(), vec![known("ada", "09:00")]).await;
+    back_up(&old, &backups(&old), &[]).await;
+    let new = node(3, RESTORE).await;
+    restore_held(&old, &new).await;
+    let steps = "[{id: tell, message: {channel: app, template: hello}}]";
+    let news =
+        format!("{{kind: Journey, id: news, category: service, entry: {{schedule: {{at: now}}}}, steps: {steps}}}");
+    apply(&new, &news).await;
+    assert_eq!(preview(&new, &[]).await, json!([["news", "tell", 1, 0]]));
+    finish(&new, &[]).await;
+    assert_eq!(sent(&new), ["ada: Hello"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn messages_that_were_due_before_the_failure_can_be_dropped() {
     let (_old, new) = restored(&["ada"]).await;
     let events = vec![known("ben", "09:30"), at("10:00", "ben", "Paid"), at("13:30", "ben", "Signed Up")];

@@ -10,7 +10,7 @@ use std::time::Duration;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::AuditedCall;
 use baton_customer::catch_up::{add_to_preview, is_behind};
-use baton_customer::{Customer, DecisionEnvironment, DeliveryPermit};
+use baton_customer::{Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, DeliveryPermit};
 use baton_model::budget::BudgetAccount;
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
 use baton_model::format::DataFormat;
@@ -169,26 +169,44 @@ fn add_shard(
     environment: &DecisionEnvironment<'_>,
     preview: &mut CatchUpPreview,
 ) -> Result<(), ReadRowError> {
-    let mut add = |id: &CustomerId, numbers: Range<u64>| -> Result<(), ReadRowError> {
-        let customer = load_customer(records, id)?.unwrap_or_else(|| Customer::new(id.clone()));
-        let stored = backlog_events(records, id, numbers)?.into_iter().map(|stored| (stored.event, stored.received_at));
-        add_to_preview(preview, customer, stored.collect(), environment, &|id, permitted| {
+    let load = |id: &CustomerId| load_customer(records, id).map(|it| it.unwrap_or_else(|| Customer::new(id.clone())));
+    let mut add = |customer: Customer, numbers: Range<u64>| -> Result<(), ReadRowError> {
+        let stored = backlog_events(records, customer.id(), numbers)?;
+        let stored = stored.into_iter().map(|stored| (stored.event, stored.received_at)).collect();
+        add_to_preview(preview, customer, stored, environment, &|id, permitted| {
             is_suppressed(list, id, permitted, environment) == Some(true)
         });
         Ok(())
     };
     let stored = backlogs(records)?;
     for (id, numbers) in &stored {
-        add(id, numbers.clone())?;
+        add(load(id)?, numbers.clone())?;
     }
 
+    // The other customers get a broadcast that was published meanwhile when they adopt it, right after the release.
+    let released = DecisionSettings { catch_up: None, ..environment.settings.clone() };
+    let has_new_schedule = has_new_schedule(environment);
     for customer in CustomerScan::new(records, None, ScanDetail::State).with_aliases() {
         let customer = customer?;
-        if is_behind(&customer, environment.at, environment.settings) && !stored.contains_key(customer.id()) {
-            add(customer.id(), 0..0)?;
+        if stored.contains_key(customer.id()) {
+            continue;
+        }
+        if is_behind(&customer, environment.at, environment.settings) {
+            add(load(customer.id())?, 0..0)?;
+        } else if has_new_schedule {
+            let mut customer = load(customer.id())?;
+            customer.apply(CustomerCommand::Adopt, &DecisionEnvironment { settings: &released, ..*environment });
+            add(customer, 0..0)?;
         }
     }
     Ok(())
+}
+
+/// Whether a scheduled journey was published after the newest data that the shard has.
+fn has_new_schedule(environment: &DecisionEnvironment<'_>) -> bool {
+    let current = environment.library.current();
+    let backup_at = environment.settings.catch_up.map(|catch_up| catch_up.backup_at);
+    current.journeys.keys().any(|journey| current.scheduled_at(journey) > backup_at)
 }
 
 /// Returns whether the suppression list would stop the message, or `None` if the list does not apply or cannot be read.
