@@ -1,6 +1,6 @@
 //! The STOP, START and HELP keywords with which people control messages to their phone number.
 
-/// The meaning of a reply that consists of a single keyword.
+/// The meaning of a reply that consists of a keyword or an equivalent phrase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReplyKeyword {
     /// Opts out of messages.
@@ -39,6 +39,13 @@ const STOP_STEMS: [&str; 8] = ["stop", "unsubscribe", "arrêt", "arret", "detene
 const RESUME_STEMS: [&str; 5] = ["resume", "reanudar", "retomar", "reprendre", "riprendi"];
 const MARKETING_STEMS: [&str; 6] = ["promo", "marketing", "offers", "ofertas", "aktionen", "werbung"];
 
+/// What may accompany "stop" or "unsubscribe" without changing its meaning. Any other word may negate or narrow it.
+#[rustfmt::skip]
+const STOP_COMPANIONS: [&str; 21] = [
+    "please", "pls", "plz", "thanks", "thank", "you", "now", "just", "me", "all", "the", "these", "it", "sending",
+    "texting", "messaging", "contacting", "text", "texts", "messages", "sms",
+];
+
 impl ReplyKeyword {
     /// Parses the payload of a button.
     pub(crate) fn from_button(payload: &str) -> Option<Self> {
@@ -49,7 +56,7 @@ impl ReplyKeyword {
     pub fn parse(text: &str) -> Option<Self> {
         let word = letters(text);
         let keyword = WORDS.into_iter().find_map(|(keyword, words)| words.contains(&word.as_str()).then_some(keyword));
-        keyword.or_else(|| Self::about_marketing(text))
+        keyword.or_else(|| Self::about_marketing(text)).or_else(|| is_stop_phrase(text).then_some(Self::Stop))
     }
 
     /// Parses a verb and its object. Only an article may stand between them, so that "never stop promotions" is none.
@@ -77,6 +84,13 @@ impl ReplyKeyword {
             Self::ResumeMarketing => "resume_marketing",
         }
     }
+}
+
+/// Whether the text is a plain request to stop, such as "Please stop texting me".
+fn is_stop_phrase(text: &str) -> bool {
+    let mut words = text.split([' ', ',', '\n']).map(letters).filter(|word| !word.is_empty());
+    let is_verb = |word: &str| matches!(word, "stop" | "unsubscribe");
+    words.clone().any(|word| is_verb(&word)) && words.all(|word| is_verb(&word) || STOP_COMPANIONS.contains(&&*word))
 }
 
 /// Returns the letters and digits in lower case. Combining accents are dropped along with the punctuation.
