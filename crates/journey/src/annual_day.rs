@@ -32,6 +32,11 @@ impl AnnualDay {
     }
 }
 
+/// Whether a schedule can read a day from this text, with or without a year.
+pub fn is_day(text: &str) -> bool {
+    AnnualDay::parse(text).is_some()
+}
+
 #[cfg(test)]
 mod tests {
     use super::AnnualDay;

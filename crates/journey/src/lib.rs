@@ -17,7 +17,7 @@
 //! depend on an async runtime, a clock, randomness or I/O.
 
 pub mod affected_customers;
-mod annual_day;
+pub mod annual_day;
 pub mod binding;
 pub mod broadcast;
 pub mod catalog;

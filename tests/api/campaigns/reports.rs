@@ -145,6 +145,12 @@ async fn unsent_messages_have_their_exact_cause_and_stay_on_home_until_they_are_
     }
     assert_shows(&shop.page("overview").await, &["Nothing is waiting"]);
     assert_shows(&shop.words("journey stats news").await, &["not sent suppression_list 3", "not sent render 2"]);
+
+    let id = shop.json("message list --customer dan --journey news").await["messages"][0]["id"].take();
+    shop.caller.run(&format!("message resend dan {} --reason lost", id.as_str().unwrap())).await;
+    shop.sent_by("02T11:01").await;
+    assert_shows(&shop.words("broadcast list news").await, &["finished 3 0 3 0"]);
+    assert_shows(&shop.page("journey?id=news").await, &["Sent to 2 of 5 customers"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

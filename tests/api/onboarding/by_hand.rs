@@ -169,6 +169,12 @@ async fn edits_are_checked_and_audited_and_concurrent_tags_add_up() {
     let audit = run("cluster audit -o json").await;
     assert!(audit.contains("customer edit") && audit.contains("changed illness; added 1 tag"), "{audit}");
     assert!(!audit.contains("hayfever") && !audit.contains("secret") && !audit.contains("timezone"), "{audit}");
+
+    run("customer edit ada --trait renewal=2027-03-24 --trait birthday=--03-24").await;
+    for name in ["renewal", "birthday"] {
+        let refusal = shop.caller.try_run(&format!("customer edit ada --trait {name}=01/20")).await.unwrap_err();
+        assert!(refusal.contains(&format!("`{name}` is a date")), "{refusal}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

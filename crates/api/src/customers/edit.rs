@@ -1,6 +1,7 @@
 //! Edits a customer's traits and tags by hand. An edit never changes where a message goes, or what is permitted.
 
 use baton_control::system::audit::AuditedCall;
+use baton_journey::annual_day::is_day;
 use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_model::printable::one_line;
@@ -62,6 +63,7 @@ impl CustomerService {
             );
         }
         self.check_number_stays(known.sections().profile, &event.traits)?;
+        check_dates(&known.sections().profile.traits, &event.traits)?;
         audit_support(&self.system, AuditedCall::new("customer edit", by), customer, &reason).await?;
         event.context = tags.add_to_context(event.context);
         self.events.ingest_one(customer, event, ParkedEventPolicy::Store).await?;
@@ -99,6 +101,23 @@ fn check_traits(traits: &Fields, taxonomy: &Taxonomy) -> Result<(), RequestError
             Err(invalid_field("traits", "`timezone` is not a time zone: expected a name such as `Europe/Berlin`"))
         }
         _ => Ok(()),
+    }
+}
+
+/// Refuses other text in place of a date, because the journeys that follow the date would silently stop.
+fn check_dates(known: &Fields, edited: &Fields) -> Result<(), RequestError> {
+    // Shorter forms, such as `0310` or `10-12`, are more often a postcode or a size.
+    let is_date = |name: &str| {
+        name == "birthday"
+            || known.get(name).and_then(Value::as_str).is_some_and(|it| it.matches('-').count() > 1 && is_day(it))
+    };
+    let is_other_text = |value: &Value| value.as_str().is_some_and(|text| !is_day(text));
+    match edited.iter().find(|(name, value)| is_date(name) && is_other_text(value)) {
+        Some((name, _)) => Err(invalid_field(
+            "traits",
+            format!("`{name}` is a date: write it as `1990-03-24`, or as `--03-24` without a year, or remove it"),
+        )),
+        None => Ok(()),
     }
 }
 

@@ -130,7 +130,10 @@ pub(super) fn tabs(journey: &pb::Journey, shows_steps: bool) -> Markup {
 fn headline(view: &ReportView<'_>, segments: &[pb::Definition]) -> Markup {
     let ReportView { report, broadcast, figures, noun } = view;
     let waiting = figures.waiting.saturating_sub(figures.dead);
-    let audience = figures.sent + figures.unknown + waiting + unsent::total(figures);
+    let unreached = figures.unknown + unsent::total(figures);
+    // The figures count messages, and a customer can have several, for example after a resend.
+    let audience = (figures.sent + waiting + unreached).min(figures.entered);
+    let reached = figures.sent.min(audience.saturating_sub(unreached));
     let segment = html! {
         @if broadcast.is_part_of_segment { "a part of " }
         a href=(PageUrl::editor("Segment", &broadcast.segment)) {
@@ -142,7 +145,7 @@ fn headline(view: &ReportView<'_>, segments: &[pb::Definition]) -> Markup {
     html! { div.apart.headline {
         p {
             @if audience > 0 {
-                "Sent to " b { (number(figures.sent)) } " of " (count_with_noun(audience, "customer"))
+                "Sent to " b { (number(reached)) } " of " (count_with_noun(audience, "customer"))
                 @if has_segment { " in " (segment) }
             } @else if sending::has_ended(broadcast) {
                 "Sent to no customer"
