@@ -144,6 +144,22 @@ steps: [{id: tell, message: {channel: bell, template: note}}]
 ";
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_welcome_series_conflicts_only_for_those_who_are_in_it() {
+    let shop =
+        StatsFixture::open(1, &format!("{CAMPAIGNS}---\n{{kind: Segment, id: fans, rule: {{consent: news}}}}")).await;
+    shop.ingest(consents(0..5)).await;
+    let steps = "[{id: wait, delay: {for: 1d}}, {id: tell, message: {channel: bell, template: note}}]";
+    let entry = "{segment: {enters: fans}}";
+    shop.caller
+        .apply(&format!("{{kind: Journey, id: welcome, category: service, entry: {entry}, steps: {steps}}}"))
+        .await;
+    shop.ingest(consents(5..7)).await;
+    let overlaps =
+        columns(&shop.json("journey conflicts").await["overlaps"], &["journey", "other_journey", "shared_customers"]);
+    assert_eq!(overlaps[0], json!(["mondays", "welcome", 2]), "{overlaps}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn conflicts_are_forecast_and_then_counted() {
     let shop = StatsFixture::open(3, CAMPAIGNS).await;
     let traits = |number| json!({"cake": number < 25, "born": if number == 39 { "1990-01-23" } else { "1990-01-24" }});

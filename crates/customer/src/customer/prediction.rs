@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_governance::SendIntent;
-use baton_journey::journey::Journey;
+use baton_journey::journey::{EntryTrigger, Journey};
 use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::ids::{EnrolmentId, Run, Visit};
@@ -34,8 +34,13 @@ pub enum PredictedOutcome {
 
 impl Customer {
     /// Whether a journey of the newest documents would admit the customer, by the rules that do not depend on an event.
+    /// If joining a segment starts it, a member counts only while their enrolment is live or still to begin.
     pub fn is_eligible(&mut self, journey: &Journey, environment: &DecisionEnvironment<'_>) -> bool {
-        entries::event_independent_refusal(&mut self.dry_run_turn(environment), journey).is_none()
+        let mut turn = self.dry_run_turn(environment);
+        let is_over = matches!(journey.entry.on, EntryTrigger::Segment { entered: true, .. })
+            && !turn.state.live_journeys.contains(&journey.id)
+            && !turn.state.enrolments.scheduled_entries.contains_key(&journey.id);
+        !is_over && entries::event_independent_refusal(&mut turn, journey).is_none()
     }
 
     /// When a scheduled journey is next due for the customer, unless that is outside its validity.
