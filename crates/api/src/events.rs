@@ -1,6 +1,7 @@
 //! Hands events to the shards of their customers. `baton.v1.EventService` itself is in `baton-rpc`, with the routing of
 //! batches.
 
+mod after_erasure;
 pub(crate) mod labels;
 pub mod names;
 mod plain_ids;
@@ -151,12 +152,14 @@ impl LocalEvents {
         }
         let mistakes = self.likely_mistakes(&events);
         let watched = self.list.relevant_events(&events);
+        let opt_outs = self.stated_opt_outs(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut outcomes = served.handle.ingest(events, parked).await;
         let accepted =
             names.into_iter().zip(&outcomes).filter(|(_, outcome)| matches!(outcome, EventOutcome::Accepted(_)));
         self.names.count(shard, accepted.map(|(names, _)| names), self.customers.clock.now());
         self.list.follow_up(&served.replica, watched, &mut outcomes).await;
+        self.list_opt_outs_of_erased(&served, opt_outs, &mut outcomes).await;
         for ((customer, warnings), outcome) in mistakes.into_iter().zip(&mut outcomes) {
             if let EventOutcome::Accepted(acceptance) = outcome {
                 acceptance.warnings.extend(warnings);

@@ -71,6 +71,7 @@ pub use phases::goals::goal_value;
 pub use phases::measures::histogram_bounds;
 pub use profile::device::{DEVICE_REMOVED, registered_device, token_in};
 pub use profile::imported::{ImportedConsent, UNDONE_IMPORT};
+pub use profile::is_statement;
 pub use profile::parts::was_tag_removed_after;
 pub use profile::statement_of;
 pub use render_inputs::RenderInputs;

@@ -151,7 +151,7 @@ pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
 }
 
 /// Whether an event states a consent or a subscription.
-pub(crate) fn is_statement(event: &Event) -> bool {
+pub fn is_statement(event: &Event) -> bool {
     event.kind == EventKind::Track && [consent::CHANGED, subscription::CHANGED].contains(&event.name.as_str())
 }
 

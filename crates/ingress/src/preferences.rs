@@ -165,7 +165,11 @@ impl CustomerPreferences {
         for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
             topic.channels.clear();
         }
-        let mut is_blocked = known.has_withdrawn_consent;
+        // After an erasure, nobody is left to send to, unless the person has signed up again.
+        let is_erased =
+            target.send.is_some() && known.traits.is_empty() && known.devices.is_empty() && target.address.is_some();
+        let mut is_blocked = known.has_withdrawn_consent
+            || (is_erased && self.subscriptions_of_other_id(target.address.as_ref(), known).await.is_empty());
         if let Some(address) = self.address(target, known) {
             is_blocked |= self.is_blocked(address).await;
         }

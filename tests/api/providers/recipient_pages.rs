@@ -72,7 +72,7 @@ async fn a_topic_reaches_only_the_chosen_channels() {
         assert_eq!(format!("{} {}", message.channel, state_and_reason(&message)), expected);
     }
     let stats: serde_json::Value = fixture.operator.run("journey stats either -o json").await.parse().unwrap();
-    assert_eq!(stats["rows"][0]["unsubscribed"], 1, "the email whose link was used: {stats}");
+    assert_eq!(stats["rows"][1]["unsubscribed"], 1, "the email whose link was used: {stats}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

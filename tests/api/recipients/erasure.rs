@@ -10,7 +10,7 @@ use serde_json::json;
 use tests::caller::TestCaller;
 use tests::forensics::files_with;
 
-use super::fixture::{RecipientFixture, consent, event, traits};
+use super::fixture::{RecipientFixture, consent, event, subscription, traits};
 
 const COPIES: &str = "---
 {kind: Template, id: invoice, subject: Invoice, text: '{{ context.mark }} due', cc: '{{ context.copies }}'}
@@ -187,6 +187,21 @@ async fn an_opt_out_outlasts_an_erasure_wherever_it_was_stored() {
         let new_id = format!("{case}-again");
         shop.import_subscriber(&email, &new_id).await;
         assert!(shop.trigger(&new_id, "offer-email").await.is_empty(), "{case}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_just_after_the_erasure_applies_under_a_new_id() {
+    let shop = RecipientFixture::start("").await;
+    for (customer, opt_out) in
+        [("ada", consent("ada", "denied")), ("ben", subscription("ben", "offers", "unsubscribed"))]
+    {
+        shop.join(customer).await;
+        shop.erase(customer).await;
+        shop.client.ingest(vec![opt_out]).await;
+        let new_id = format!("{customer}-again");
+        shop.import_subscriber(&format!("{customer}@example.org"), &new_id).await;
+        assert!(shop.trigger(&new_id, "offer-email").await.is_empty(), "{customer}");
     }
 }
 

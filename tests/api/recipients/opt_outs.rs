@@ -231,7 +231,8 @@ async fn a_double_opt_in_counts_after_a_merge_only_for_the_confirmed_address() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_preference_page_says_when_a_subscription_has_no_effect() {
     let shop = RecipientFixture::start("").await;
-    for (customer, is_blocked) in [("unsubscribed", false), ("suppressed", true), ("withdrawn", true)] {
+    for (customer, is_blocked) in [("unsubscribed", false), ("suppressed", true), ("withdrawn", true), ("erased", true)]
+    {
         shop.join(customer).await;
         let offer = shop.trigger(customer, "offer-email").await.remove(0);
         shop.follow(&offer, Some("wish=this")).await;
@@ -239,9 +240,13 @@ async fn the_preference_page_says_when_a_subscription_has_no_effect() {
             shop.operator.run("suppression add suppressed@example.org --reason asked").await;
         } else if customer == "withdrawn" {
             shop.ingest([consent(customer, "denied")]).await;
+        } else if customer == "erased" {
+            shop.erase(customer).await;
         }
         let page = shop.follow(&offer, Some("wish=ticked&shown=offers&topic=offers")).await;
         assert_eq!(page.contains("We cannot send you marketing"), is_blocked, "{customer}: {page}");
-        assert_eq!(shop.trigger(customer, "offer-email").await.is_empty(), is_blocked, "{customer}");
+        if customer != "erased" {
+            assert_eq!(shop.trigger(customer, "offer-email").await.is_empty(), is_blocked, "{customer}");
+        }
     }
 }

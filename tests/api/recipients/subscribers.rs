@@ -263,3 +263,25 @@ async fn an_opt_out_spares_a_subscriber_who_took_over_a_former_address() {
     eventually("Jon's subscription ends", async || (!gets_offers("own@example.org").await).then_some(())).await;
     assert!(gets_offers("typo@example.org").await);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accounts_link_can_end_the_subscription_of_its_address() {
+    let weekly = "---
+{kind: Topic, id: weekly, default: unsubscribed}
+---
+{kind: Journey, id: weekly, category: marketing, topic: weekly, purpose: ads, entry: {event: weekly},
+  steps: [{id: send, message: {channel: email, template: offer}}]}
+";
+    let shop = RecipientFixture::start(weekly).await;
+    let contacts = [json!({"email": "ada@example.org", "subscribed": true})];
+    let request = json!({"contacts": contacts, "topics": ["weekly"], "name": "list.csv", "by": "sam"});
+    shop.call("Contact/Import", &request).await;
+    shop.join("ada").await;
+    assert_eq!(shop.trigger("ada@example.org", "weekly").await.len(), 1);
+
+    let offer = shop.trigger("ada", "offer-email").await.remove(0);
+    let page = shop.follow(&offer, None).await;
+    assert!(page.contains("value=\"weekly\" checked"), "{page}");
+    shop.follow(&offer, Some("wish=ticked&shown=weekly&shown=offers&topic=offers")).await;
+    assert!(shop.trigger("ada@example.org", "weekly").await.is_empty());
+}

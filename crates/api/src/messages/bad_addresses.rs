@@ -104,7 +104,7 @@ impl MessageService {
         let read =
             move |records: &dyn Records| Ok((erasures::tombstone(records, id)?, has_customer(records, &customer)?));
         let (tombstone, has_returned) = self.customers.read(&report.customer, read).await?;
-        let Some(mut tombstone) = tombstone.filter(|_| !is_from_page(report)) else {
+        let Some(tombstone) = tombstone.filter(|_| !is_from_page(report)) else {
             return Err(missing);
         };
         if report.status != MessageStatus::Bounced && (tombstone.allowed.is_none() || has_returned) {
@@ -130,13 +130,7 @@ impl MessageService {
             scope: SuppressionScope::Marketing,
             at: report.at.unwrap_or_else(|| self.clock.now()),
         };
-        tombstone.tokens.clear();
-        tombstone.addresses.retain(|address| address.is_current);
-        for address in &mut tombstone.addresses {
-            address.opt_outs = vec![opt_out.clone()];
-        }
-        let keys = tombstone.addresses.iter().map(|address| address.key).collect();
-        self.list.erase(vec![tombstone], keys).await.map_err(unavailable)
+        self.list.add_after_erasure(tombstone, &[opt_out]).await.map_err(unavailable)
     }
 
     /// The event that unsubscribes the customer of a report from all topics by email.

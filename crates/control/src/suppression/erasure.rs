@@ -121,6 +121,21 @@ impl SuppressionList {
         Ok(())
     }
 
+    /// Adds opt-outs that arrived after an erasure, for each address that the customer had at that time.
+    pub async fn add_after_erasure(
+        &self,
+        mut tombstone: Tombstone,
+        opt_outs: &[RetainedOptOut],
+    ) -> Result<(), SuppressionError> {
+        tombstone.tokens.clear();
+        tombstone.addresses.retain(|address| address.is_current);
+        for address in &mut tombstone.addresses {
+            address.opt_outs = opt_outs.to_vec();
+        }
+        let keys = tombstone.addresses.iter().map(|address| address.key).collect();
+        self.erase(vec![tombstone], keys).await
+    }
+
     /// Like [`Self::write_statements`] for an erased recipient: the address reaches neither the rows nor the Raft log.
     pub async fn write_concealed_statements(
         &self,

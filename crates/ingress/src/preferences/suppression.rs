@@ -1,10 +1,12 @@
 //! Reads and writes the suppression list on behalf of the preference page.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use baton_api::internal_client::CustomerContactState;
 use baton_control::suppression::{BY_PAGE, new_statement_id};
 use baton_delivery::links::UnsubscribeTarget;
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::suppression::{
@@ -14,8 +16,12 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
 use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Value};
 use baton_ports::preferences::{PreferenceChange, PreferencesError};
+use tokio::time::timeout;
 
 use super::{CustomerPreferences, TopicStatements, source, unavailable};
+
+/// How long the page waits for the subscriptions that the link's address has under another id.
+const OTHER_ID_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl CustomerPreferences {
     /// Returns the address that received the link. Older links do not contain it, so the customer's email address is
@@ -38,15 +44,20 @@ impl CustomerPreferences {
     ) -> Result<TopicStatements, PreferencesError> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
+        let address = self.address(target, known);
+        let mut statements = known.subscriptions.clone();
+        for (topic, theirs) in self.subscriptions_of_other_id(address.as_ref(), known).await {
+            if theirs.value == Subscription::Subscribed && statements.get(&topic).is_none_or(|own| own.at < theirs.at) {
+                statements.insert(topic, theirs);
+            }
+        }
         // Choices about one type of channel have checkboxes of their own.
-        let whole_topics =
-            known.subscriptions.clone().into_iter().filter(|(id, _)| !taxonomy.is_topic_on_channel(id.as_str()));
+        let whole_topics = statements.clone().into_iter().filter(|(id, _)| !taxonomy.is_topic_on_channel(id.as_str()));
         let profile = Profile {
             subscriptions: whole_topics.collect(),
             former_addresses: known.former_addresses.clone(),
             ..Profile::default()
         };
-        let address = self.address(target, known);
         let channel = Channel::placeholder(address.as_ref().map_or(ChannelKind::Email, |address| address.kind));
         let mut listed = RecipientSuppressions::default();
         if let Some(address) = address {
@@ -70,7 +81,6 @@ impl CustomerPreferences {
         }
         let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&target.customer), profile: &profile };
         let recipient = ContactTarget { channel: &channel, person: Some(person), suppressions: &listed };
-        let mut statements = known.subscriptions.clone();
         for topic in taxonomy.topics.keys().chain([&target.topic]) {
             if let Err(reason) =
                 may_contact(&ContactIntent::marketing_for(topic.clone()), recipient, taxonomy, &mut Vec::new())
@@ -89,6 +99,27 @@ impl CustomerPreferences {
             }
         }
         Ok(statements)
+    }
+
+    /// Returns the statements of the customer who stands for an email address, if that is another one. The person may
+    /// have signed up under another id, and must be able to leave those topics too. An opt-out must work while a shard
+    /// is unavailable, so a failed lookup is ignored.
+    pub(super) async fn subscriptions_of_other_id(
+        &self,
+        address: Option<&CanonicalAddress>,
+        known: &CustomerContactState,
+    ) -> TopicStatements {
+        let read = async {
+            let email = address.filter(|address| address.kind == ChannelKind::Email)?;
+            let email = LookupAddress::new(AddressKind::Email, &email.text)?;
+            let other = self.calls.owner(&email).await.ok()??;
+            let is_mailbox = LookupAddress::new(AddressKind::Email, other.id.as_str()) == Some(email);
+            if (other.is_shared && !is_mailbox) || Some(&other.id) == known.id.as_ref() {
+                return None;
+            }
+            Some(self.calls.customer(&other.id, OTHER_ID_TIMEOUT).await.ok()?.subscriptions)
+        };
+        timeout(OTHER_ID_TIMEOUT, Box::pin(read)).await.ok().flatten().unwrap_or_default()
     }
 
     /// Whether the address has an entry that stops all marketing, and that no subscription lifts. The page works
