@@ -20,7 +20,7 @@ use tests::curl::public_address;
 use crate::harness::{NodeProcess, apply, identify, read_timeline, track};
 
 pub(crate) const MONDAY: &str = "2026-03-02T09:00:00Z";
-const TUESDAY: &str = "2026-03-03T09:00:00Z";
+pub(crate) const TUESDAY: &str = "2026-03-03T09:00:00Z";
 const THURSDAY: &str = "2026-03-05T09:00:00Z";
 
 /// By then the reminders for Monday's `Browsed` events are due.

@@ -294,6 +294,27 @@ async fn an_edited_measure_starts_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_merged_customer_begins_a_duration_once() {
+    let shop = StatsFixture::open(4, "{kind: Measure, id: wait, event: Bought, since: Looked, first: true}").await;
+    shop.ingest(event_for_each(0..6, "Looked", &json!({}))).await;
+    for pair in ["c3 c0", "c4 c1", "c5 c2"] {
+        shop.caller.run(&format!("customer merge {pair} --reason duplicate")).await;
+    }
+    shop.ingest(event_for_each(0..2, "Bought", &json!({}))).await;
+    assert_eq!(columns(&shop.json("measure wait").await["rows"], &["started", "not_arrived"]), json!([[3, 1]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_measure_with_too_many_groups_has_a_warning() {
+    let shop = StatsFixture::open(1, "{kind: Measure, id: stores, event: Bought, by: event.properties.store}").await;
+    let order = |store: u32| track("c0", &store.to_string(), "Bought", &json!({"store": store}));
+    for (stores, has_warning) in [(0..50, false), (50..51, true)] {
+        shop.ingest(stores.map(order)).await;
+        assert_eq!(shop.caller.run("measure stores").await.contains("more than 50 groups"), has_warning);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_median_is_interpolated_and_new_buckets_get_a_warning() {
     let measure = "{kind: Measure, id: size, event: Bought, value: event.properties.total}";
     let shop = StatsFixture::open(1, measure).await;

@@ -5,6 +5,7 @@ use baton_model::text_id::CorrelationKey;
 use baton_model::time::from_millis;
 use baton_model::value::{EncodedFields, Fields, Value};
 
+use crate::Enrolment;
 use crate::phases::event_order::EventTime;
 
 pub(crate) const KEY: &str = "key";
@@ -108,6 +109,10 @@ impl Digest {
 }
 
 impl ItemOrigin {
+    pub fn of(enrolment: &Enrolment) -> Self {
+        Self { key: enrolment.key.clone(), time: EventTime::of(&enrolment.event) }
+    }
+
     fn from_value(value: &Value) -> Option<Self> {
         let Value::List(values) = value else { return None };
         let [key, Value::Int(millis), Value::Bool(is_stated)] = &values[..] else { return None };

@@ -6,8 +6,8 @@ use serde_json::json;
 use tests::curl::curl;
 
 use super::{VISITOR, aliases, check, each, get, sign_in, start};
-use crate::erasure::{FRIDAY, PUBLIC_URL, did, subscription, text, with_default_email};
-use crate::harness::{identify, track};
+use crate::erasure::{FRIDAY, PUBLIC_URL, TUESDAY, did, subscription, text, with_default_email};
+use crate::harness::{apply, identify, track};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_alias_event_merges_no_known_customer_but_a_call_does_after_a_preview() {
@@ -44,6 +44,37 @@ async fn an_alias_event_merges_no_known_customer_but_a_call_does_after_a_preview
     assert_eq!(fixture.sent().iter().filter(|sent| *sent == "cem: Reminder").count(), 1);
     check(&fixture).await;
     assert!(fixture.refusal("customer merge nobody cem --reason test").await.contains("`nobody` does not exist"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merge_keeps_the_newest_digest_item_of_each_key() {
+    let fixture = start().await;
+    let documents = "
+kind: Template
+id: holds
+subject: '{% for item in context.digest.items %}{{ item.id }}{{ item.at }} {% endfor %}'
+text: Ready
+---
+kind: Journey
+id: holds
+category: service
+entry: {event: Ready, key: event.properties.id}
+reentry: {on_duplicate_key: restart}
+steps: [{id: collect, digest: {window: {fixed: 2d}}}, {id: tell, message: {channel: app, template: holds}}]
+";
+    apply(&fixture.node, documents).await;
+    fixture.ingest(["old", "new"].map(with_default_email)).await;
+    let ready =
+        |customer: &str, id: u32, at: &str| track(customer, &format!("{id}"), "Ready", &json!({"id": id, "at": at}));
+    fixture.ingest((1..=4).map(|id| ready("old", id, "north"))).await;
+    fixture.advance(TUESDAY).await;
+    fixture.ingest([ready("new", 3, "south"), ready("new", 1, "south")]).await;
+    fixture.run("customer merge old new --reason test").await;
+    fixture.advance(FRIDAY).await;
+    let sent = fixture.sent();
+    let mut items: Vec<_> = sent.iter().flat_map(|sent| sent.split_whitespace().skip(1)).collect();
+    items.sort_unstable();
+    assert_eq!(items, ["1south", "2north", "3south", "4north"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

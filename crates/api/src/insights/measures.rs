@@ -122,7 +122,7 @@ fn read(
             for (counter, amount) in counts {
                 let count = amount.count.try_into().unwrap_or(0);
                 match counter.measure {
-                    CounterKind::Started => all.started = count,
+                    CounterKind::Started => all.started = amount.count.cast_unsigned(),
                     CounterKind::Completed => completed = count,
                     CounterKind::Observed { group, up_to } => {
                         let buckets = vec![bucket(up_to, count, amount.value)];
@@ -134,8 +134,8 @@ fn read(
                     _ => {}
                 }
             }
-            // After a merge, a duration can start in one shard and end in another. So a part may be negative, and wraps
-            // until all are added.
+            // After a merge, a duration can start in one shard, and end or be taken back in another. So a part may be
+            // negative, and wraps until all are added.
             rows.push(pb::MeasureResult { not_arrived: all.started.wrapping_sub(completed), ..all });
         }
     }
@@ -159,7 +159,7 @@ fn sum(rows: impl IntoIterator<Item = pb::MeasureResult>) -> Vec<pb::MeasureResu
         let key = (measure.clone(), start_time.map(|start| start.seconds), group.clone());
         let row =
             sums.entry(key).or_insert(pb::MeasureResult { measure, start_time, group, unit, ..Default::default() });
-        row.started += started;
+        row.started = row.started.wrapping_add(started);
         row.not_arrived = row.not_arrived.wrapping_add(not_arrived);
         add_buckets(&mut row.buckets, buckets);
     }
@@ -202,6 +202,7 @@ fn limit_groups(mut rows: Vec<pb::MeasureResult>) -> Vec<pb::MeasureResult> {
         if let Some(group) = row.group.as_mut().filter(|group| groups.iter().all(|(kept, _)| kept != *group)) {
             OTHER_LABELS.clone_into(group);
         }
+        row.started = row.started.cast_signed().max(0).cast_unsigned();
         if row.not_arrived > row.started {
             row.not_arrived = 0;
         }

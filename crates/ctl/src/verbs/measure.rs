@@ -44,6 +44,9 @@ impl MeasureArgs {
     }
 }
 
+const OVERFLOW: &str = "warning: there are more than 50 groups, so `(other)` may include observations of the listed \
+                        ones: group by something with fewer values";
+
 fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
     let zone = baton_model::time::zone(&found.zone).unwrap_or(TimeZone::UTC);
     let rows = found.rows.iter().map(|row| {
@@ -66,11 +69,16 @@ fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
             [bound, bucket.count.to_string(), bucket.cumulative_count.to_string()]
         })
     });
-    [Some(results), non_empty_table(["UP TO", "COUNT", "CUMULATIVE"], buckets)]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join("\n\n")
+    let has_overflow = found.rows.iter().any(|row| row.group.as_deref() == Some("(other)"));
+    [
+        Some(results),
+        non_empty_table(["UP TO", "COUNT", "CUMULATIVE"], buckets),
+        has_overflow.then(|| OVERFLOW.to_owned()),
+    ]
+    .into_iter()
+    .flatten()
+    .collect::<Vec<_>>()
+    .join("\n\n")
 }
 
 fn format_value(row: &pb::MeasureResult, value: f64) -> String {

@@ -64,7 +64,7 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
                 exits::check_late(turn, &stored);
                 warning = warning.or_else(|| warnings::too_late_for_wait(turn, &stored));
             }
-            entries::refuse_late(turn, &stored);
+            entries::react_late(turn, &stored, is_trusted);
         }
     } else {
         pass::react(turn, Stimulus::Event(Arc::clone(&stored)));

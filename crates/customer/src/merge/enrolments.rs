@@ -18,10 +18,11 @@ use baton_model::text_id::{CorrelationKey, CustomerId};
 use baton_stats::StatsScope;
 use jiff::Timestamp;
 
+use crate::digest::ItemOrigin;
 use crate::phases::enrolments::in_priority_order;
 use crate::phases::exits::{self, EnrolmentExit};
 use crate::phases::goals::is_watching;
-use crate::phases::{entries, missed_events};
+use crate::phases::{digest_items, entries, measures, missed_events};
 use crate::state::participant::ParticipantKind;
 use crate::turn::Turn;
 use crate::{Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, MergeHandover, RunCounts, provenance};
@@ -47,14 +48,15 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeH
     }
     let our_runs = turn.state.enrolments.runs.clone();
     merge_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
+    measures::retract_duplicates(turn, &theirs.analytics);
     merge_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
     if turn.environment.settings.format < DataFormat::REVENUE {
         Arc::make_mut(&mut turn.state.enrolments).experiments.absorbed.clear();
     }
     for id in in_priority_order(turn) {
-        let ours = turn.enrolment(id).filter(|ours| find_duplicate(ours, &theirs).is_none());
-        if let Some(reason) = ours.and_then(|ours| reentry_refusal(turn, ours, &theirs.runs)) {
-            end_duplicate(turn, id, &reason);
+        let Some(ours) = turn.enrolment(id).filter(|ours| !has_duplicate(ours, &theirs)) else { continue };
+        if let Some(reason) = reentry_refusal(turn, ours, &theirs.runs) {
+            end_key(turn, RedundantKey { enrolment: id, key: ours.key.clone(), reason });
         }
     }
     let mut moving: Vec<&Enrolment> = theirs.live.values().collect();
@@ -89,38 +91,60 @@ fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> 
     before
 }
 
-/// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else
-/// the one whose event would have replaced the other, or else the primary's.
+/// An enrolment, or an item of its digest, that the merge makes redundant.
+struct RedundantKey {
+    enrolment: EnrolmentId,
+    key: Option<CorrelationKey>,
+    reason: Reason,
+}
+
+/// Adds an enrolment of the secondary, and ends what that makes redundant.
 fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
-    let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
-    let ending = if let Some(ours) = find_duplicate(enrolment, &turn.state.enrolments) {
-        let replaces =
-            turn.journey_of(enrolment).is_some_and(|it| it.reentry.on_duplicate_key != OnDuplicateKey::Ignore);
-        let is_newer = replaces
-            && turn.supports(DataFormat::EVENT_ORDER)
-            && turn.enrolment(ours).is_some_and(|ours| ours.event.occurred_at < enrolment.event.occurred_at);
-        let loser = if (sent(enrolment.id), is_newer) > (sent(ours), false) { ours } else { enrolment.id };
-        Some((loser, Reason::new(ReasonCode::AlreadyLive, "")))
-    } else {
-        let refusal = reentry_refusal(turn, enrolment, our_runs).or_else(|| entries::capacity_refusal(turn, enrolment));
-        let is_held_out = turn.current.journeys.get(&enrolment.journey).is_some_and(|journey| {
-            let side =
-                turn.state.enrolments.experiments.holdouts.get(&(journey.id.clone(), journey.holdout.seed.clone()));
-            journey.holdout.share > 0.0 && side.is_some_and(|side| side.held_out)
-        });
-        let refusal = refusal.or_else(|| is_held_out.then(|| Reason::new(ReasonCode::Holdout, "")));
-        refusal.map(|reason| (enrolment.id, reason))
-    };
+    let origins = digest_items::origins(turn, enrolment);
+    let mut redundant: Vec<_> = origins.iter().filter_map(|origin| find_loser(turn, enrolment, origin)).collect();
+    if redundant.is_empty()
+        && let Some(reason) = reentry_refusal(turn, enrolment, our_runs)
+    {
+        redundant.push(RedundantKey { enrolment: enrolment.id, key: enrolment.key.clone(), reason });
+    }
+    let refusal = if redundant.is_empty() { refusal(turn, enrolment) } else { None };
     Arc::make_mut(&mut turn.state.enrolments).live.insert(enrolment.id, enrolment.clone());
     turn.state.refresh_live_journeys();
-    if let Some((id, reason)) = ending {
-        end_duplicate(turn, id, &reason);
+    for loser in redundant {
+        end_key(turn, loser);
+    }
+    if let Some(reason) = refusal {
+        end_duplicate(turn, enrolment.id, &reason);
     }
 }
 
-fn find_duplicate(enrolment: &Enrolment, others: &Enrolments) -> Option<EnrolmentId> {
-    let is_duplicate = |other: &&Enrolment| other.journey == enrolment.journey && other.key == enrolment.key;
-    others.live.values().find(is_duplicate).map(|other| other.id)
+/// Of two enrolments or digest items with the same journey and key, the one that has sent more stays, or else the one
+/// whose event would have replaced the other, or else the primary's.
+fn find_loser(turn: &Turn<'_>, theirs: &Enrolment, their_origin: &ItemOrigin) -> Option<RedundantKey> {
+    let with_key = |ours: &Enrolment| {
+        let origin = digest_items::origins(turn, ours).into_iter().find(|origin| origin.key == their_origin.key)?;
+        Some((ours.id, origin))
+    };
+    let mut in_journey = turn.state.enrolments.live.values().filter(|ours| ours.journey == theirs.journey);
+    let (ours, our_origin) = in_journey.find_map(with_key)?;
+    let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
+    let replaces = turn.journey_of(theirs).is_some_and(|it| it.reentry.on_duplicate_key != OnDuplicateKey::Ignore);
+    let is_newer = replaces && turn.supports(DataFormat::EVENT_ORDER) && our_origin.time.at < their_origin.time.at;
+    let enrolment = if (sent(theirs.id), is_newer) > (sent(ours), false) { ours } else { theirs.id };
+    Some(RedundantKey { enrolment, key: our_origin.key, reason: Reason::new(ReasonCode::AlreadyLive, "") })
+}
+
+/// Why the primary cannot have this enrolment, whatever its key.
+fn refusal(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Option<Reason> {
+    let is_held_out = turn.current.journeys.get(&enrolment.journey).is_some_and(|journey| {
+        let side = turn.state.enrolments.experiments.holdouts.get(&(journey.id.clone(), journey.holdout.seed.clone()));
+        journey.holdout.share > 0.0 && side.is_some_and(|side| side.held_out)
+    });
+    entries::capacity_refusal(turn, enrolment).or_else(|| is_held_out.then(|| Reason::new(ReasonCode::Holdout, "")))
+}
+
+fn has_duplicate(enrolment: &Enrolment, others: &Enrolments) -> bool {
+    others.live.values().any(|other| other.journey == enrolment.journey && other.key == enrolment.key)
 }
 
 /// Why the journey would not have been entered, had the other side's entries been known.
@@ -134,6 +158,15 @@ fn reentry_refusal(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCount
     let second = other.last_entry.max(enrolment.entered_at);
     let allowed_from = journey.reentry.min_interval.as_ref()?.after(first, &turn.zone_for(&journey));
     (second < allowed_from).then(|| Reason::new(ReasonCode::MinInterval, ""))
+}
+
+/// Removes the key's item from a digest that has others, or else ends the enrolment.
+fn end_key(turn: &mut Turn<'_>, RedundantKey { enrolment: id, key, reason }: RedundantKey) {
+    let Some(enrolment) = turn.enrolment(id) else { return };
+    let journey = turn.journey_of(enrolment).filter(|journey| journey.category != Category::Transactional);
+    if journey.and_then(|journey| digest_items::remove_key(turn, &journey, id, key.as_ref())) != Some(false) {
+        end_duplicate(turn, id, &reason);
+    }
 }
 
 /// Ends an enrolment that the merge makes redundant. A transactional one continues if it has a pending message, or its

@@ -80,14 +80,21 @@ pub(crate) fn remove_key(
 
 /// Whether the enrolment has this correlation key or, if it has a digest, one of its items has.
 pub(crate) fn stands_for(turn: &Turn<'_>, enrolment: &Enrolment, key: &CorrelationKey) -> bool {
-    match turn.journey_of(enrolment).and_then(|journey| digest_of(turn, &journey, enrolment.id)) {
-        Some(digest) => digest.origins.iter().flatten().any(|origin| origin.key.as_ref() == Some(key)),
-        None => enrolment.key.as_ref() == Some(key),
-    }
+    origins(turn, enrolment).iter().any(|origin| origin.key.as_ref() == Some(key))
+}
+
+/// Returns the origins of the enrolment's items or, if it has no digest, its own.
+pub(crate) fn origins(turn: &Turn<'_>, enrolment: &Enrolment) -> Vec<ItemOrigin> {
+    let digest = turn.journey_of(enrolment).and_then(|journey| collected_by(&journey, enrolment));
+    digest.and_then(|digest| digest.origins).unwrap_or_else(|| vec![ItemOrigin::of(enrolment)])
 }
 
 fn digest_of(turn: &Turn<'_>, journey: &Journey, id: EnrolmentId) -> Option<Digest> {
-    let context = turn.enrolment(id)?.context.as_ref().filter(|_| journey.has_digest())?;
+    collected_by(journey, turn.enrolment(id)?)
+}
+
+fn collected_by(journey: &Journey, enrolment: &Enrolment) -> Option<Digest> {
+    let context = enrolment.context.as_ref().filter(|_| journey.has_digest())?;
     Digest::from_context(context).filter(|digest| digest.origins.as_ref().is_some_and(|origins| !origins.is_empty()))
 }
 

@@ -26,7 +26,7 @@ use baton_model::text_id::CorrelationKey;
 use super::exits::{EnrolmentExit, exit};
 use super::participants::{self, ExperimentEntry};
 use super::transitions::arrive;
-use super::{digest_items, experiments, patterns};
+use super::{digest_items, experiments, pass, patterns};
 use crate::catch_up;
 use crate::commands::ingest;
 use crate::steps::emit;
@@ -50,17 +50,36 @@ pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
     }
 }
 
-/// Records a refusal for each journey that the event would have triggered, had it arrived in time.
-pub(crate) fn refuse_late(turn: &mut Turn<'_>, event: &StoredEvent) {
+/// Records a refusal for each journey that the event would have triggered, had it arrived in time. A trusted event still
+/// restarts or updates a live enrolment, which would otherwise go on with what is no longer true.
+pub(crate) fn react_late(turn: &mut Turn<'_>, event: &Arc<StoredEvent>, is_trusted: bool) {
     let current = Arc::clone(&turn.current);
     let started = journey_started_by(&event.name, &event.properties).map(EntryTrigger::Started);
     let started = started.iter().flat_map(|trigger| current.entered_by(trigger));
+    let mut has_replaced = false;
     for journey in current.index.triggered_by(event).into_iter().chain(started) {
-        if !ignored::is_ignored(turn, journey, event) {
+        if ignored::is_ignored(turn, journey, event) {
+            continue;
+        }
+        if is_trusted && replaces_live(turn, journey, event) {
+            try_enter(turn, std::slice::from_ref(journey), event);
+            has_replaced = true;
+        } else {
             let detail = "the event is older than `cluster.trigger_max_age_hours`, and so counts as historical";
             refuse(turn, journey, Reason::new(ReasonCode::TooOld, detail), Vec::new());
         }
     }
+    if has_replaced {
+        pass::react_to_historical(turn);
+    }
+}
+
+fn replaces_live(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> bool {
+    if journey.reentry.on_duplicate_key == OnDuplicateKey::Ignore || !turn.supports(DataFormat::EVENT_ORDER) {
+        return false;
+    }
+    let key = patterns::key_of(turn, journey, event);
+    refusal::find_live(turn, journey, key.as_ref()).is_some()
 }
 
 /// Tries to enter the journeys that a segment change triggers. The change becomes their entry event.

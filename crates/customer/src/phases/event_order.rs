@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use baton_governance::EventTrust;
 use baton_journey::journey::{EntryTrigger, EventPattern, Journey, OnDuplicateKey, journey_started_by};
+use baton_journey::step::{JourneyStep, StepKind, StepTarget};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
@@ -110,8 +111,8 @@ pub(super) fn enter_ignored_trigger(turn: &mut Turn<'_>, ended: &Enrolment, exit
 }
 
 /// Returns an event for the enrolment's key that happened after its entry event, but arrived before the enrolment
-/// reached this wait, for example while its message was deferred. Only the first step that waits sees such an event, so
-/// that it does not count twice, and a `delay` still ignores what happens during it.
+/// reached this wait. The first step that waits sees all such events, and a later one those that arrived during the
+/// messages directly before it. No event then counts twice, and a `delay` still ignores what happens during it.
 pub(crate) fn arrived_before_wait(
     turn: &mut Turn<'_>,
     journey: &Journey,
@@ -121,9 +122,10 @@ pub(crate) fn arrived_before_wait(
     let enrolment = turn.enrolment(id).filter(|it| pattern.match_key && it.key.is_some())?;
     let is_wait = |step| journey.find(step).is_some_and(|(_, step)| step.kind.is_wait());
     let waits: u32 = enrolment.visits.iter().filter(|(step, _)| is_wait(step)).map(|(_, visits)| visits.0).sum();
-    if waits > 1 || !turn.supports(DataFormat::EVENT_ORDER) || enrolment.provenance().is_guest() {
+    if !turn.supports(DataFormat::EVENT_ORDER) || enrolment.provenance().is_guest() {
         return None;
     }
+    let received_after = if waits > 1 { preceding_messages_began(turn, journey, enrolment)? } else { Timestamp::MIN };
     let key = enrolment.key.clone();
     let entry = Arc::clone(&enrolment.event);
     let happened_later = |other: &StoredEvent| match other.number.cmp(&entry.number) {
@@ -134,11 +136,33 @@ pub(crate) fn arrived_before_wait(
     // An event with the same time, or with a timestamp in whole seconds, may still be the later one.
     let recent = turn.log.later_than(saturating_add(entry.occurred_at, SignedDuration::from_secs(-1)));
     let mut events: Vec<_> = recent
-        .filter(|other| other.name == pattern.event && happened_later(other) && counts_for_order(turn, other))
+        .filter(|other| other.name == pattern.event && other.received_at > received_after)
+        .filter(|other| happened_later(other) && counts_for_order(turn, other))
         .cloned()
         .collect();
     events.sort_by_key(|event| (event.occurred_at, event.number));
     events.into_iter().find(|event| patterns::matches(turn, pattern, journey, id, key.as_ref(), event))
+}
+
+/// When the enrolment began the run of `message` steps that has led it to its current step.
+fn preceding_messages_began(turn: &Turn<'_>, journey: &Journey, enrolment: &Enrolment) -> Option<Timestamp> {
+    let mut current = &enrolment.position.step;
+    let mut began = None;
+    // Each step is passed at most once, even if the messages form a loop.
+    for _ in &journey.steps {
+        let (index, _) = journey.find(current)?;
+        let leads_here = |step: &&JourneyStep| {
+            matches!(step.kind, StepKind::Message(_))
+                && step.next == StepTarget::Step(index)
+                && enrolment.visits.get(&step.id) == Some(&enrolment.position.visit)
+        };
+        let Some(message) = journey.steps.iter().find(leads_here) else { break };
+        let sends = turn.state.ledger.sends().for_enrolment(enrolment.id);
+        let of_visit = sends.filter(|send| send.kind.step == message.id && send.visit == enrolment.position.visit);
+        began = of_visit.map(|send| send.decided_at).chain(began).min();
+        current = &message.id;
+    }
+    began
 }
 
 /// Whether an event is compared with the customer's other events. That of a guest is another person's.

@@ -63,6 +63,21 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
     }
 }
 
+/// Takes back the start of each duration that a merge drops, because the primary has one with the same key. It could
+/// never end, and would count as not arrived.
+pub(crate) fn retract_duplicates(turn: &mut Turn<'_>, theirs: &AnalyticsState) {
+    let current = Arc::clone(&turn.current);
+    for (key, stopwatch) in &theirs.stopwatches {
+        if !stopwatch.is_completed
+            && turn.state.enrolments.analytics.stopwatches.contains_key(key)
+            && turn.supports(DataFormat::ORDER_KEYS)
+            && let Some(measure) = current.measures.get(&key.0)
+        {
+            add(turn, measure, stopwatch.started_at, CounterKind::Started, CounterValue::from_count(-1));
+        }
+    }
+}
+
 /// Returns the quantity that a matching event contributes, and updates its stopwatch. Returns `None` if the event does
 /// not count.
 fn measure_quantity(
@@ -125,9 +140,12 @@ fn store_stopwatch(turn: &mut Turn<'_>, key: StopwatchKey, stopwatch: Stopwatch)
 }
 
 fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: CounterKind, value: f64) {
+    add(turn, measure, at, statistic, CounterValue { value, ..CounterValue::from_count(1) });
+}
+
+fn add(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: CounterKind, amount: CounterValue) {
     let version =
         if turn.environment.settings.format >= DataFormat::REVENUE { measure.edition } else { DefinitionsVersion(0) };
     let subject = StatsSubject { scope: StatsScope::Measure(measure.id.clone()), version };
-    let amount = CounterValue { value, ..CounterValue::from_count(1) };
     turn.output.counted.push(CounterDelta { subject, at: Some(at), key: CounterKey::new(statistic), amount });
 }

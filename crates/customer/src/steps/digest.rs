@@ -14,7 +14,6 @@ use super::{StepOutcome, StepVisit, context, evaluate_to_string, is_past};
 use crate::WaitState;
 use crate::calendar::local_time::next_local_time;
 use crate::digest::{Digest, ItemOrigin, KEY};
-use crate::phases::event_order::EventTime;
 use crate::phases::exits::EnrolmentExit;
 use crate::turn::Turn;
 use crate::turn::record::check;
@@ -116,14 +115,14 @@ fn brought_items(turn: &Turn<'_>, step_visit: StepVisit<'_>) -> Digest {
     Digest::from_context(own.context()).filter(|_| keeps_items).unwrap_or_else(|| {
         let mut fields = own.context().to_fields();
         fields.remove(DIGEST_FIELD);
-        let origin = ItemOrigin { key: own.key.clone(), time: EventTime::of(&own.event) };
+        let origin = ItemOrigin::of(own);
         Digest { count: 1, items: vec![Value::Map(fields)], origins: Some(vec![origin]), ..Digest::default() }
     })
 }
 
 /// Adds the `brought` items in their order, and counts those that an earlier digest did not keep.
 fn add_items(turn: &mut Turn<'_>, collector: EnrolmentId, brought: &Digest, step: &DigestStep) {
-    let own = turn.enrolment(collector).map(|it| ItemOrigin { key: it.key.clone(), time: EventTime::of(&it.event) });
+    let own = turn.enrolment(collector).map(ItemOrigin::of);
     let origins = brought.origins.as_deref().unwrap_or_default();
     let mut indexes: Vec<_> = (0..brought.items.len().max(origins.len())).collect();
     if step.order == DigestOrder::Newest {

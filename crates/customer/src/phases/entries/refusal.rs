@@ -13,7 +13,7 @@ use baton_model::send::Category;
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::phases::{event_order, exits, patterns};
+use crate::phases::{digest_items, event_order, exits, patterns};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::{Enrolment, Enrolments, WaitState};
@@ -93,6 +93,9 @@ pub(super) fn admit(
         }
         return Ok(AdmittedEntry { key, live, on_duplicate_key, exit_flip: None });
     }
+    if live.is_none() && on_duplicate_key == OnDuplicateKey::Ignore {
+        check_digests(turn, journey, event, key.as_ref())?;
+    }
     check_reentry(turn, journey, key.as_ref())?;
     check_concurrency(turn, journey)?;
     check_enrolment_limits(turn, journey, live)?;
@@ -108,16 +111,38 @@ pub(super) fn admit(
     Ok(AdmittedEntry { key, live, on_duplicate_key, exit_flip })
 }
 
-/// A journey that only changes data runs for each event, unless a pause keeps it from beginning. The newest event then
-/// replaces the waiting one, so that the customer's last choice is applied last.
+/// The newest event restarts a journey without waits in two cases, in which it would otherwise be lost. One that only
+/// changes data is live only while a pause keeps it from beginning. One with messages has already decided them, so an
+/// update would come too late.
 fn on_duplicate_key(turn: &Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> OnDuplicateKey {
-    let is_held_back = |live: &Enrolment| live.position.waiting == WaitState::Arriving && turn.is_paused(live);
-    let is_replaced = live.and_then(|id| turn.enrolment(id)).is_some_and(is_held_back)
-        && journey.reentry.is_default
-        && !journey.has_message_step()
-        && !journey.has_wait()
-        && turn.supports(DataFormat::EVENT_ORDER);
-    if is_replaced { OnDuplicateKey::Restart } else { journey.reentry.on_duplicate_key }
+    let stated = journey.reentry.on_duplicate_key;
+    let Some(live) = live.and_then(|id| turn.enrolment(id)) else { return stated };
+    if journey.has_wait() || !turn.supports(DataFormat::EVENT_ORDER) {
+        return stated;
+    }
+    let is_replaced = if journey.has_message_step() {
+        stated == OnDuplicateKey::Update
+    } else {
+        journey.reentry.is_default && live.position.waiting == WaitState::Arriving && turn.is_paused(live)
+    };
+    if is_replaced { OnDuplicateKey::Restart } else { stated }
+}
+
+/// Checks that no digest has an item with this key, which stands for a live enrolment.
+fn check_digests(
+    turn: &Turn<'_>,
+    journey: &Journey,
+    event: &StoredEvent,
+    key: Option<&CorrelationKey>,
+) -> Result<(), Reason> {
+    let Some(key) = key.filter(|_| journey.has_digest() && !turn.provenance_of(event).is_guest()) else {
+        return Ok(());
+    };
+    let has_item = |live: &&Enrolment| {
+        live.journey == journey.id && digest_items::stands_for(turn, live, key) && !live.provenance().is_guest()
+    };
+    let collector = turn.state.enrolments.live.values().find(has_item);
+    collector.map_or(Ok(()), |collector| Err(Reason::new(ReasonCode::AlreadyLive, collector.id.to_string())))
 }
 
 /// Checks that a journey with messages would not answer an autoresponder, which would answer again.
