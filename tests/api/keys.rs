@@ -155,7 +155,7 @@ async fn a_configured_admin_key_counts_when_a_cluster_is_secured() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_ca_makes_the_cluster_unhealthy() {
     let (cluster, _) = start_secured("").await;
-    let now = jiff::Timestamp::now();
+    let now = tests::waiting::now();
     let day = jiff::SignedDuration::from_hours(24);
     let ca = CertificateAuthority::create(now - day * 2, day).unwrap();
     let hosts = ["localhost", "127.0.0.1"].map(str::to_owned);

@@ -343,7 +343,7 @@ async fn a_refund_after_a_merge_is_taken_from_the_journey_that_got_the_order() {
     let journeys = shop.json("insights").await["journeys"].take();
     let credited =
         |id| journeys.as_array().unwrap().iter().find(|it| it["journey"] == id).unwrap()["credited"]["value"].as_f64();
-    assert_eq!(["first", "second"].map(|id| credited(id).unwrap_or(0.0)), [60.0, 0.0], "{journeys}");
+    assert_eq!(json!(["first", "second"].map(|id| credited(id).unwrap_or(0.0))), json!([60.0, 0.0]), "{journeys}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -50,8 +50,8 @@ pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
     }
 }
 
-/// Records a refusal for each journey that the event would have triggered, had it arrived in time. A trusted event still
-/// restarts or updates a live enrolment, which would otherwise go on with what is no longer true.
+/// Records a refusal for each journey that the event would have triggered, had it arrived in time. A trusted event
+/// still restarts or updates a live enrolment, which would otherwise go on with what is no longer true.
 pub(crate) fn react_late(turn: &mut Turn<'_>, event: &Arc<StoredEvent>, is_trusted: bool) {
     let current = Arc::clone(&turn.current);
     let started = journey_started_by(&event.name, &event.properties).map(EntryTrigger::Started);

@@ -60,8 +60,8 @@ pub fn experiments(
     all
 }
 
-/// Returns the design that a broadcast was published with, if prices or the definition of revenue have changed it since.
-/// Nobody enters a broadcast twice, so its verdict could never start again.
+/// Returns the design that a broadcast was published with, if prices or the definition of revenue have changed it
+/// since. Nobody enters a broadcast twice, so its verdict could never start again.
 fn original_design(
     library: &DefinitionsLibrary,
     version: DefinitionsVersion,

@@ -16,6 +16,7 @@ use super::labels::{JobLabel, ObstacleLabel, PeerLabel, ScopeLabel, ShardLabel, 
 
 /// The state of a node at scrape time.
 #[derive(Debug, Clone, PartialEq, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a gauge of its own")]
 pub struct NodeGauges {
     /// The reasons why the node is not ready, as label values. Empty if it is ready.
     pub obstacles: Vec<&'static str>,
