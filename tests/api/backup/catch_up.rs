@@ -132,6 +132,7 @@ async fn the_preview_has_a_broadcast_that_was_published_meanwhile() {
     let news =
         format!("{{kind: Journey, id: news, category: service, entry: {{schedule: {{at: now}}}}, steps: {steps}}}");
     apply(&new, &news).await;
+    advance(&new, "2026-01-02T09:00:00Z").await;
     assert_eq!(preview(&new, &[]).await, json!([["news", "tell", 1, 0]]));
     finish(&new, &[]).await;
     assert_eq!(sent(&new), ["ada: Hello"]);

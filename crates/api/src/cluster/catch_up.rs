@@ -17,6 +17,7 @@ use baton_model::format::DataFormat;
 use baton_model::money::Money;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
+use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
@@ -31,7 +32,7 @@ use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, backlog_eve
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use tonic::Request;
 
 use super::ClusterService;
@@ -184,7 +185,10 @@ fn add_shard(
     }
 
     // The other customers get a broadcast that was published meanwhile when they adopt it, right after the release.
+    // The preview adopts it a moment earlier, so that the timer of the entry is due.
     let released = DecisionSettings { catch_up: None, ..environment.settings.clone() };
+    let at = saturating_add(environment.at, -SignedDuration::from_secs(1));
+    let adoption = DecisionEnvironment { settings: &released, at, ..*environment };
     let has_new_schedule = has_new_schedule(environment);
     for customer in CustomerScan::new(records, None, ScanDetail::State).with_aliases() {
         let customer = customer?;
@@ -195,7 +199,7 @@ fn add_shard(
             add(load(customer.id())?, 0..0)?;
         } else if has_new_schedule {
             let mut customer = load(customer.id())?;
-            customer.apply(CustomerCommand::Adopt, &DecisionEnvironment { settings: &released, ..*environment });
+            customer.apply(CustomerCommand::Adopt, &adoption);
             add(customer, 0..0)?;
         }
     }
