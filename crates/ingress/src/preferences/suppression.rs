@@ -46,7 +46,8 @@ impl CustomerPreferences {
         let taxonomy = &library.current().taxonomy;
         let address = self.address(target, known);
         let mut statements = known.subscriptions.clone();
-        for (topic, theirs) in self.subscriptions_of_other_id(address.as_ref(), known).await {
+        // Only a link proves the address. In an app, the customer may have typed another person's.
+        for (topic, theirs) in self.subscriptions_of_other_id(target.address.as_ref(), known).await {
             if theirs.value == Subscription::Subscribed && statements.get(&topic).is_none_or(|own| own.at < theirs.at) {
                 statements.insert(topic, theirs);
             }
