@@ -172,7 +172,10 @@ async fn check(fault: GreyFault, victim: Victim, nodes: usize, timeouts: Electio
         while let Err(error) = operator.try_run(&stop).await {
             assert!(began.elapsed() < RECOVERY_MAX, "{error}");
         }
-        began.elapsed().as_secs()
+        let acknowledged = began.elapsed().as_secs();
+        // An opt-out is guaranteed to apply only after a second.
+        sleep(Duration::from_secs(1)).await;
+        acknowledged
     };
     let logging_in = async {
         while !is_led_without(&view(&fixture.cluster, witness).await, id) {
