@@ -11,6 +11,7 @@ use tests::caller::TestCaller;
 use tests::forensics::files_with;
 
 use super::fixture::{RecipientFixture, consent, event, subscription, traits};
+use super::subscribers::FORM;
 
 const COPIES: &str = "---
 {kind: Template, id: invoice, subject: Invoice, text: '{{ context.mark }} due', cc: '{{ context.copies }}'}
@@ -213,4 +214,22 @@ async fn an_import_skips_the_former_address_of_an_erased_customer() {
     shop.erase("ada").await;
     let result = shop.import_subscriber("ada@example.org", "").await;
     assert!(result["problem"].as_str().is_some_and(|problem| problem.contains("was erased")), "{result}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_with_new_ids_takes_an_erased_person_only_after_they_have_returned() {
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    for name in ["ada", "ben"] {
+        shop.join(name).await;
+        shop.erase(name).await;
+        let result = shop.import_subscriber(&format!("{name}@example.org"), &format!("crm-{name}")).await;
+        assert!(result["problem"].as_str().is_some_and(|problem| problem.contains("was erased")), "{result}");
+        assert_eq!(shop.customer(&format!("crm-{name}")).await, None);
+    }
+    shop.sign_up("ada@example.org").await;
+    shop.ingest([traits("crm-ben", &json!({"plan": "pro"}))]).await;
+    for name in ["ada", "ben"] {
+        let result = shop.import_subscriber(&format!("{name}@example.org"), &format!("crm-{name}")).await;
+        assert_eq!(result["change"], "CONTACT_CHANGE_UPDATED", "{result}");
+    }
 }

@@ -22,8 +22,9 @@ pub(crate) async fn honour_requests(company: &mut Company) {
     ];
     let request = json!({"contacts": contacts, "topics": ["news"], "name": "shop.csv"});
     let imported = company.act("ContactService/Import", request).await;
-    assert_eq!(imported["results"][1]["change"], "CONTACT_CHANGE_SKIPPED", "{imported}");
-    company.ledger.erased.insert("erased-again");
+    for row in 0..2 {
+        assert_eq!(imported["results"][row]["change"], "CONTACT_CHANGE_SKIPPED", "{imported}");
+    }
     company.act("CustomerService/Erase", json!({"customer_id": "mistyped", "reason": "asked by phone"})).await;
     company.act("CustomerService/Allow", json!({"customer_id": "mistyped"})).await;
     company.act("ClusterService/StartScrub", json!({})).await;

@@ -55,6 +55,8 @@ impl ContactService {
         let absorbing: Vec<_> = open.iter_mut().filter(|one| one.subscriber.is_some()).collect();
         let claim = |one: &ContactMatch| pb::Contact {
             update_only: false,
+            // The subscriber may have signed up again after an erasure.
+            create_only: true,
             matched_by_address: false,
             ..address_only(&one.contact, &one.contact.customer_id)
         };

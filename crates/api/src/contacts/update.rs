@@ -322,21 +322,22 @@ impl ContactUpdate {
         permitted
     }
 
-    /// Why a contact without an id must be skipped. An erased person's row makes no new customer, and does not go to an
-    /// account that has the same address.
+    /// Why a contact must be skipped. An erased person's row makes no new customer, and without an id it does not go to
+    /// an account that has the same address.
     fn obstacle(&self, listed: &RecipientSuppressions) -> Option<&'static str> {
-        let has_signed_up = self.exists && self.customer.may_be_provisional() && !has_only_written(&self.profile);
-        let has_returned = self.was_erased || has_signed_up;
-        if !self.is_matched_by_address {
-            None
-        } else if !has_returned && listed.own.iter().any(|record| record.is_erased) {
-            Some(if self.contact.is_create_only {
-                "a customer with this address was erased: if they want to return, they can sign up again"
-            } else {
-                "a customer with this address was erased: if they have returned, give the row their id"
-            })
+        let has_returned = if self.is_matched_by_address {
+            self.exists && self.customer.may_be_provisional() && !has_only_written(&self.profile)
         } else {
-            (!self.exists && !self.customer.may_be_provisional())
+            // Unlike a row of an old file, a request to create this id is deliberate.
+            self.exists || self.contact.is_create_only
+        };
+        if !has_returned && !self.was_erased && listed.own.iter().any(|record| record.is_erased) {
+            Some(
+                "a customer with this address was erased: if they have returned, they can sign up again, or your \
+                 service can send an event with their id",
+            )
+        } else {
+            (self.is_matched_by_address && !self.exists && !self.customer.may_be_provisional())
                 .then_some("the phone number has no country code: add it, or a column with the country")
         }
     }

@@ -60,7 +60,7 @@ pub enum CustomerVerb {
     Merge(merge::CustomerMergeArgs),
     /// Import contacts with their traits, tags, consent and opt-outs
     ///
-    /// Recognises the exports of Mailchimp, Klaviyo, Brevo and listmonk, and suggests columns for other files. An
+    /// Recognises the exports of products such as Mailchimp and Shopify, and suggests columns for other files. An
     /// import starts no journey and reverses no opt-out. If the command is interrupted, run it again.
     Import(Box<import::ImportContactsArgs>),
     /// Write everything that is stored about a customer to a file
