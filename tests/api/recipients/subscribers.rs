@@ -252,6 +252,15 @@ async fn only_the_owner_of_an_address_reverses_its_opt_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_under_the_address_of_an_account_gets_a_warning() {
+    let shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    shop.import_subscriber("ben@example.org", "").await;
+    assert_eq!(shop.ingest([consent("ada@example.org", "denied")]).await, ["address_as_id"]);
+    assert_eq!(shop.ingest([consent("ben@example.org", "denied"), consent("ada", "denied")]).await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_opt_out_spares_a_subscriber_who_took_over_a_former_address() {
     let shop = RecipientFixture::start(FORM).await;
     shop.sign_up("own@example.org").await;
