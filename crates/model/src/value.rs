@@ -98,6 +98,14 @@ impl Value {
         }
     }
 
+    /// Returns the value if it is a number, or the number in a text such as `"19.90"`, as shops often send prices.
+    pub fn to_amount(&self) -> Option<Self> {
+        let Self::String(text) = self else { return self.as_number().map(|_| self.clone()) };
+        let text = text.trim();
+        let fraction = || text.parse().ok().filter(|number: &f64| number.is_finite()).map(Self::Double);
+        text.parse().ok().map(Self::Int).or_else(fraction)
+    }
+
     /// Returns the approximate size in bytes, in memory and on disk. Per-customer size limits use it.
     pub fn weight(&self) -> usize {
         match self {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use baton_journey::definitions::Definitions;
 use baton_journey::goal::{Goal, GoalTrigger};
 use baton_journey::journey::Journey;
-use baton_journey::revenue::LATENESS_MAX;
+use baton_journey::revenue::LATENESS_DEFAULT;
 use baton_model::decision::{DecisionOutcome, EnrolmentRef};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
@@ -207,7 +207,9 @@ pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enr
 
 /// Returns the cut-off for late events: a window that ended before it is closed.
 pub(super) fn earliest_end(turn: &Turn<'_>) -> Timestamp {
-    turn.at.checked_sub(LATENESS_MAX).unwrap_or(Timestamp::MIN)
+    let refund = turn.current.revenue.as_ref().and_then(|revenue| revenue.refund.as_ref());
+    let lateness = refund.map_or(LATENESS_DEFAULT, |refund| refund.return_period.max(LATENESS_DEFAULT));
+    turn.at.checked_sub(lateness).unwrap_or(Timestamp::MIN)
 }
 
 fn check_live(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<ReachedGoal> {
@@ -341,9 +343,9 @@ pub(super) fn converts(
     Some(GoalConversion { value: conversion_value.ok().map(Value::Double), amount: Some(conversion_value) })
 }
 
-/// Converts a value to a finite amount. Numeric strings count, because shops also send prices as strings.
+/// Converts a value to a finite amount.
 pub fn goal_value(value: Option<&Value>) -> Option<f64> {
-    let number = value.and_then(|value| value.as_number().or_else(|| value.as_str()?.trim().parse().ok()));
+    let number = value.and_then(Value::to_amount).and_then(|amount| amount.as_number());
     number.filter(|number| number.is_finite()).map(|number| number.clamp(-AMOUNT_MAX, AMOUNT_MAX))
 }
 

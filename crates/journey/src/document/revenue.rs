@@ -60,8 +60,8 @@ pub struct RefundDocument {
     /// the `key` of orders. A refund without a key belongs to the customer's latest order before it.
     #[serde(default)]
     pub key: Option<String>,
-    /// The return period: how long the daily review waits for refunds after a window has ended. Defaults to `14d`, and
-    /// can be up to `30d`.
+    /// The return period: how long the daily review waits for refunds after a window has ended. Refunds count for that
+    /// long, and for at least 30 days. Defaults to `14d`, and can be up to `365d`.
     #[serde(default)]
     pub within: Option<CalendarSpan>,
 }

@@ -13,9 +13,12 @@ use crate::document::revenue::RevenueDocument;
 use crate::document::{Document, DocumentBody};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::measure::EventFilter;
-use crate::revenue::{LATENESS_MAX, Refund, Revenue};
+use crate::revenue::{LATENESS_DEFAULT, Refund, Revenue};
 use crate::text::node::{YamlNode, YamlValue};
 use crate::text::path::DocumentPath;
+
+/// A refund needs its order, which a customer's history keeps for 400 days by default.
+const RETURN_PERIOD_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Long enough for the orders of a weekend that are reported on Monday.
 const GRACE_DEFAULT: SignedDuration = SignedDuration::from_hours(3 * 24);
@@ -36,9 +39,10 @@ pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut D
         reporter.add(&root.field("margin"), "expected a number above 0 and up to 1, such as 0.4 for 40%");
     }
     reporter.require_format(DataFormat::ORDER_KEYS, &root, &["key", "refund.within"]);
-    let grace = waiting_period(body.grace, "grace", reporter).unwrap_or(GRACE_DEFAULT);
+    let grace = waiting_period(body.grace, LATENESS_DEFAULT, "grace", reporter).unwrap_or(GRACE_DEFAULT);
     let within = body.refund.as_ref().and_then(|refund| refund.within);
-    let return_period = waiting_period(within, "refund.within", reporter).unwrap_or(RETURN_PERIOD_DEFAULT);
+    let return_period =
+        waiting_period(within, RETURN_PERIOD_MAX, "refund.within", reporter).unwrap_or(RETURN_PERIOD_DEFAULT);
     if body.refund.as_ref().is_some_and(|refund| refund.event == body.event) {
         reporter.add(&root.join("refund.event"), "this is the event of orders: name another, such as `Order Refunded`");
     }
@@ -73,15 +77,17 @@ pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut D
     })
 }
 
-/// Checks a time for which results wait. Waiting any longer is useless, because later events do not count.
+/// Checks a time for which results wait.
 fn waiting_period(
     span: Option<CalendarSpan>,
+    longest: SignedDuration,
     field: &str,
     reporter: &mut DocumentReporter<'_>,
 ) -> Option<SignedDuration> {
     let period = SignedDuration::from_secs_f64(span?.nominal_seconds());
-    if period.is_negative() || period > LATENESS_MAX {
-        reporter.add(&DocumentPath::root().join(field), "expected a duration from `0d` to `30d`");
+    if period.is_negative() || period > longest {
+        let days = longest.as_hours() / 24;
+        reporter.add(&DocumentPath::root().join(field), format!("expected a duration from `0d` to `{days}d`"));
     }
     Some(period)
 }

@@ -146,7 +146,7 @@ impl AggregateCondition {
             self.function,
             AggregateFunction::Sum | AggregateFunction::Avg | AggregateFunction::Min | AggregateFunction::Max
         );
-        if numbers && value.as_number().is_none() { None } else { Some(value) }
+        if numbers { value.to_amount() } else { Some(value) }
     }
 
     /// Records the newest non-numeric value among the skipped `events`. If all events were skipped and none has the

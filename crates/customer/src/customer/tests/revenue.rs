@@ -131,6 +131,18 @@ fn an_order_in_two_windows_of_a_journey_counts_once() {
 }
 
 #[test]
+fn a_refund_counts_for_thirty_days_or_the_return_period() {
+    for (within, days, expected) in [("14d", 30, 70), ("14d", 45, 100), ("100d", 100, 70), ("100d", 110, 100)] {
+        let refund = KEYED.replace('}', &format!(", within: {within}}}"));
+        let mut buyer = Buyer::new("ana", &documents(&refund, REVENUE_GOAL, "{id: done, exit: done}"));
+        buyer.track("Looked, Bought a 100");
+        buyer.fixture.now += SignedDuration::from_hours(24 * days);
+        buyer.track("Browsed, Refunded a 30");
+        assert_eq!(buyer.goal_value(), expected, "after {days} days of {within}");
+    }
+}
+
+#[test]
 fn a_refund_takes_back_what_its_order_added() {
     for (rates_of_order, expected) in [("{}", 100), ("{USD: 0.25}", 105)] {
         let mut buyer = Buyer::new("ana", &waiting(&format!("rates: {rates_of_order}, {KEYED}")));

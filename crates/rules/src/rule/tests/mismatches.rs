@@ -69,7 +69,9 @@ fn mismatches_show_actual_and_expected_types() {
     check(r#""customer.traits.plan-2 == 'pro'""#, false, &plan);
     let total = "event.properties.total is the string \"130\", not a number";
     check(r#"{"did": {"event": "Paid", "where": "event.properties.total > 100"}}"#, false, &[total]);
-    check(r#"{"aggregate": {"event": "Paid", "property": "total", "fn": "sum", "is": {"gt": 1}}}"#, false, &[total]);
+    check(r#"{"aggregate": {"event": "Paid", "property": "total", "fn": "sum", "is": {"eq": 250}}}"#, true, &[]);
+    let sum = r#"{"aggregate": {"event": "Paid", "property": "by", "fn": "sum", "is": {"gt": 1}}}"#;
+    check(sum, false, &["event.properties.by is the string \"card\", not a number"]);
     let sum = r#"{"aggregate": {"event": "Paid", "property": "value", "fn": "sum", "is": {"gt": 1}}}"#;
     check(sum, false, &["event.properties.value is missing"]);
     let last = r#"{"aggregate": {"event": "Paid", "property": "by", "fn": "last", "is": {"gt": 1}}}"#;
