@@ -138,6 +138,10 @@ async fn every_entry_is_observed_and_only_a_material_edit_restarts_the_verdict()
     shop.advance_to(&day(23)).await;
     assert_eq!(review(&shop).await, [("End offer".to_owned(), false)].into());
     assert_eq!(insight(&shop, "--until 2024-01-15").await["finding"], "pays_off");
+    let all = insight(&shop, "").await;
+    let [low, high] = ["low", "high"].map(|end| all["caused_value"][end].as_f64().unwrap());
+    assert!(all["finding"] == "does_not_pay" && (low..high).contains(&(20.0 * 3.0 * recipients)), "{all}");
+    assert_eq!(all["measured_cost"].as_f64(), Some((2.0 + 2.0 + 18.0) * recipients), "all three mailings count");
     shop.caller.apply(&REVENUE.replace("margin: 0.5", "margin: 1")).await;
     assert_eq!(insight(&shop, "").await["finding"], "unclear");
     shop.caller.apply(&OFFER.replace("cost: 2", "cost: 18").replace("share: 0.5", "share: 0.1")).await;
@@ -305,12 +309,20 @@ async fn a_merged_customer_begins_a_duration_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_measure_with_too_many_groups_has_a_warning() {
-    let shop = StatsFixture::open(1, "{kind: Measure, id: stores, event: Bought, by: event.properties.store}").await;
-    let order = |store: u32| track("c0", &store.to_string(), "Bought", &json!({"store": store}));
-    for (stores, has_warning) in [(0..50, false), (50..51, true)] {
-        shop.ingest(stores.map(order)).await;
-        assert_eq!(shop.caller.run("measure stores").await.contains("more than 50 groups"), has_warning);
+async fn the_named_groups_of_a_measure_are_exact_or_have_a_warning() {
+    let shop = StatsFixture::open(4, "{kind: Measure, id: stores, event: Bought, by: event.properties.store}").await;
+    let order = |customer: &str, store: u32| track(customer, &store.to_string(), "Bought", &json!({"store": store}));
+    // The shards get to know the stores in different orders.
+    for number in 0..8 {
+        shop.ingest((0..80).map(|store| order(&format!("c{number}"), (store + 10 * number) % 80))).await;
+    }
+    let found = shop.json("measure stores").await;
+    let groups = found["rows"].as_array().unwrap().iter().filter(|row| row["group"].is_string());
+    let (rest, named): (Vec<_>, Vec<_>) = groups.partition(|row| row["group"] == "(other)");
+    assert!(named.len() == 50 && named.iter().all(|row| row["count"] == 8) && rest[0]["count"] == 240, "{found}");
+    for (stores, has_warning) in [(80..250, false), (250..251, true)] {
+        shop.ingest(stores.map(|store| order("c0", store))).await;
+        assert_eq!(shop.caller.run("measure stores").await.contains("too many groups"), has_warning);
     }
 }
 

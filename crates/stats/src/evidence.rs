@@ -6,6 +6,7 @@
 //! A participant's total value is counted in a histogram, and moves between its buckets as it changes. Totals can
 //! therefore be capped afterwards, at a level that suits the data.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use baton_model::ids::DefinitionsVersion;
@@ -142,6 +143,17 @@ impl ExperimentEvidence {
                 add(sum, key, amount, 1);
             }
         }
+    }
+
+    /// The cohorts that have an arm with this name.
+    pub fn cohorts_with(&self, arm: &str) -> BTreeSet<&ExperimentCohort> {
+        let weightings = self.selected.keys().chain(self.to_date.keys()).filter_map(|key| key.weighting.as_deref());
+        weightings
+            .filter_map(|weighting| match weighting {
+                AssignmentWeighting::Arm { cohort, name } if name == arm => Some(cohort),
+                _ => None,
+            })
+            .collect()
     }
 
     /// The part about one design, for all participants or those in a segment.

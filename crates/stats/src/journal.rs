@@ -12,10 +12,14 @@ use crate::period::{StatsCalendar, StatsPeriod, TimeGrain};
 /// The journal's resolution. In every time zone, hours begin on a UTC quarter of an hour.
 const QUARTER_SECONDS: i64 = 15 * 60;
 
-/// The most links, or groups of a measure, that a page distinguishes. Further ones are counted under [`OTHER_LABELS`].
-pub const LABELS_MAX: usize = 50;
+/// The most links that a page distinguishes. Further ones are counted under [`OTHER_LABELS`].
+const LINKS_MAX: usize = 50;
 
-/// The label of the links or groups beyond [`LABELS_MAX`].
+/// The same for the groups of a measure. Each shard and day has its own first groups, so the sum for a group is exact
+/// only while no page is full. There is room for all countries.
+const GROUPS_MAX: usize = 250;
+
+/// The label of the links or groups that are not kept apart.
 pub const OTHER_LABELS: &str = "(other)";
 
 /// Counter deltas, summed by subject and by quarter of an hour. Those without a time count only in the totals.
@@ -84,6 +88,7 @@ impl StatsPageKey {
     /// customers.
     pub fn add(&self, counts: &mut CounterMap, more: &CounterMap) {
         let is_coarse = self.depth == StatsDepth::Journey || matches!(self.period, StatsPeriod::Hour(_));
+        let labels_max = if matches!(self.subject.scope, StatsScope::Measure(_)) { GROUPS_MAX } else { LINKS_MAX };
         let mut labels = None;
         for (key, amount) in more {
             let mut key = match self.depth {
@@ -95,7 +100,7 @@ impl StatsPageKey {
             };
             if let Some(label) = key.measure.label().filter(|label| *label != OTHER_LABELS) {
                 let known = labels.get_or_insert_with(|| labels_of(counts));
-                if known.len() < LABELS_MAX {
+                if known.len() < labels_max {
                     known.insert(label.clone());
                 } else if !known.contains(label) {
                     OTHER_LABELS.clone_into(label);

@@ -30,7 +30,7 @@ pub use counter::{
 pub use evidence::{DaySelection, ExperimentCohort, ExperimentEvidence, ObservationHorizon, ParticipantStat};
 pub use experiment::{ArmFinding, ArmTotals, ExperimentMetric, Lift, StratifiedExperiment};
 pub use histogram::{BucketBound, DURATION_BOUNDS, NUMBER_BOUNDS};
-pub use journal::{LABELS_MAX, OTHER_LABELS, StatsDepth, StatsJournalEntry, StatsPageKey, pages};
+pub use journal::{OTHER_LABELS, StatsDepth, StatsJournalEntry, StatsPageKey, pages};
 pub use mailbox::MailboxProvider;
 pub use period::{StatsCalendar, StatsPeriod, TimeGrain};
 pub use table::{StatsCell, StatsGrouping, StatsQuery, StatsRowKey, StatsTable};

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use baton_jobs::results::earnings::{credit, holdout, incremental_effect, journey_insight, shared_with};
+use baton_jobs::results::earnings::{
+    credit, holdout, incremental_effect, journey_insight, shared_with, with_earlier_verdicts,
+};
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
@@ -47,7 +49,7 @@ impl InsightService {
             }
             journeys.push(pb::JourneyInsight {
                 currency: currency.clone(),
-                ..journey_insight(row, &experiments, attribution)
+                ..with_earlier_verdicts(journey_insight(row, &experiments, attribution), &experiments)
             });
             holdouts.extend(holdout(&experiments).filter(|it| !shared_with(it).is_empty()).map(|it| (row, it.clone())));
         }

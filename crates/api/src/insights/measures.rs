@@ -13,8 +13,7 @@ use baton_rpc::request::{invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
 use baton_stats::StatsSubject;
 use baton_stats::{
-    CounterKind, CounterMap, LABELS_MAX, OTHER_LABELS, StatsCalendar, StatsDepth, StatsPeriod, StatsQuery, StatsScope,
-    TimeGrain,
+    CounterKind, CounterMap, OTHER_LABELS, StatsCalendar, StatsDepth, StatsPeriod, StatsQuery, StatsScope, TimeGrain,
 };
 use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
 use baton_wire::instant;
@@ -25,6 +24,9 @@ use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 use super::InsightService;
 use crate::journeys::rows::{add_buckets, bucket};
 use crate::journeys::stats::{check_size, parse_period};
+
+/// The most groups that a response names, which keeps the results by day within its size limit.
+const NAMED_GROUPS_MAX: usize = 50;
 
 impl InsightService {
     pub(super) async fn measures(
@@ -43,6 +45,7 @@ impl InsightService {
         };
         let merge = |parts: Vec<pb::GetMeasuresResponse>| {
             let zone = parts[0].zone.clone();
+            let has_incomplete_groups = parts.iter().any(|part| has_overflow(&part.rows));
             let mut rows = sum(limit_groups(sum(parts.into_iter().flat_map(|part| part.rows))));
             let library = self.0.definitions.newest();
             for row in rows.iter_mut().filter(|row| row.mean.is_some()) {
@@ -50,7 +53,7 @@ impl InsightService {
                 row.median = median(&row.buckets, measure.map_or(&[], |measure| histogram_bounds(measure)));
             }
             check_size(rows.len())?;
-            Ok(pb::GetMeasuresResponse { rows, zone })
+            Ok(pb::GetMeasuresResponse { rows, zone, has_incomplete_groups })
         };
         self.0.forwarder.query_all_leaders(deadline, request, self.measures_here(only, query), there, merge).await
     }
@@ -82,7 +85,8 @@ impl InsightService {
             let more = served.read(move |records| read(records, &measures, &query, &calendar, has_groups)).await?;
             rows = sum(rows.into_iter().chain(more));
         }
-        Ok(pb::GetMeasuresResponse { rows, zone: calendar.zone.iana_name().unwrap_or("UTC").to_owned() })
+        let zone = calendar.zone.iana_name().unwrap_or("UTC").to_owned();
+        Ok(pb::GetMeasuresResponse { rows, zone, ..Default::default() })
     }
 }
 
@@ -186,8 +190,12 @@ fn median(buckets: &[pb::Bucket], bounds: &[f64]) -> Option<f64> {
     Some(mean + half_width * (2.0 * rank / count - 1.0))
 }
 
-/// Renames all groups but the most frequent ones. Each shard has kept its own first groups apart, so together they may
-/// have more.
+/// Whether a shard has counted more groups than it keeps apart.
+fn has_overflow(rows: &[pb::MeasureResult]) -> bool {
+    rows.iter().any(|row| row.group.as_deref() == Some(OTHER_LABELS))
+}
+
+/// Renames all groups but the most frequent ones.
 fn limit_groups(mut rows: Vec<pb::MeasureResult>) -> Vec<pb::MeasureResult> {
     let mut counts = BTreeMap::<String, u64>::new();
     for (group, count) in
@@ -197,7 +205,7 @@ fn limit_groups(mut rows: Vec<pb::MeasureResult>) -> Vec<pb::MeasureResult> {
     }
     let mut groups: Vec<_> = counts.into_iter().collect();
     groups.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-    groups.truncate(LABELS_MAX);
+    groups.truncate(NAMED_GROUPS_MAX);
     for row in &mut rows {
         if let Some(group) = row.group.as_mut().filter(|group| groups.iter().all(|(kept, _)| kept != *group)) {
             OTHER_LABELS.clone_into(group);

@@ -44,8 +44,8 @@ impl MeasureArgs {
     }
 }
 
-const OVERFLOW: &str = "warning: there are more than 50 groups, so `(other)` may include observations of the listed \
-                        ones: group by something with fewer values";
+const OVERFLOW: &str = "warning: there were too many groups to keep apart, so the listed ones may lack observations: \
+                        group by something with fewer values";
 
 fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
     let zone = baton_model::time::zone(&found.zone).unwrap_or(TimeZone::UTC);
@@ -69,11 +69,10 @@ fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
             [bound, bucket.count.to_string(), bucket.cumulative_count.to_string()]
         })
     });
-    let has_overflow = found.rows.iter().any(|row| row.group.as_deref() == Some("(other)"));
     [
         Some(results),
         non_empty_table(["UP TO", "COUNT", "CUMULATIVE"], buckets),
-        has_overflow.then(|| OVERFLOW.to_owned()),
+        found.has_incomplete_groups.then(|| OVERFLOW.to_owned()),
     ]
     .into_iter()
     .flatten()

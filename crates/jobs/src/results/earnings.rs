@@ -52,22 +52,60 @@ pub fn incremental_effect(holdout: &pb::Experiment, entries: u64) -> pb::Journey
             ..Default::default()
         };
     }
-    let units = verdict.units as f64;
-    let net_value = estimate(verdict.net_lift, verdict.net_margin, units);
+    let amounts = amounts(&[&verdict]);
     let finding = match verdict.finding.as_str() {
-        "better" if net_value.is_some() => "pays_off",
-        "worse" if net_value.is_some() => "does_not_pay",
+        "better" if amounts.net_value.is_some() => "pays_off",
+        "worse" if amounts.net_value.is_some() => "does_not_pay",
         "" => "too_early",
         other => other,
     };
     pb::JourneyInsight {
-        caused_goals: estimate(verdict.lift, verdict.margin, units),
-        caused_value: estimate(verdict.value_lift, verdict.value_margin, units),
-        net_value,
-        measured_cost: net_value.map(|_| verdict.cost_lift * units),
-        uncapped_value: verdict.uncapped_value_lift.map(|lift| lift * units),
         finding: finding.to_owned(),
         currency: crate::string_or_empty(holdout.basis.as_ref().map(|basis| &basis.currency)),
+        ..amounts
+    }
+}
+
+/// Adds what a journey caused before its verdict was restarted, so that the amounts cover the same period as its
+/// messages and its credit. The finding remains that of the `present` verdict.
+pub fn with_earlier_verdicts(present: pb::JourneyInsight, experiments: &[pb::Experiment]) -> pb::JourneyInsight {
+    let Some(holdout) = holdout(experiments).filter(|holdout| shared_with(holdout).is_empty()) else { return present };
+    let earlier = holdout.basis.as_ref().map_or(&[][..], |basis| &basis.earlier_verdicts);
+    if earlier.is_empty() {
+        return present;
+    }
+    let all = amounts(&holdout.arms.iter().skip(1).flat_map(|arm| &arm.verdict).chain(earlier).collect::<Vec<_>>());
+    pb::JourneyInsight {
+        caused_goals: all.caused_goals,
+        caused_value: all.caused_value,
+        net_value: all.net_value,
+        measured_cost: all.measured_cost,
+        uncapped_value: all.uncapped_value,
+        includes_earlier_versions: true,
+        finding: if present.finding == "too_early" { "earlier_results".to_owned() } else { present.finding },
+        ..present
+    }
+}
+
+/// The sum of the amounts that the verdicts have measured. The margins are added in full, because the same customers
+/// can take part in several verdicts.
+fn amounts(verdicts: &[&pb::Verdict]) -> pb::JourneyInsight {
+    let add = |one: pb::Estimate, other: pb::Estimate| pb::Estimate {
+        estimate: one.estimate + other.estimate,
+        low: one.low + other.low,
+        high: one.high + other.high,
+    };
+    let sum = |of: fn(&pb::Verdict) -> Option<pb::Estimate>| verdicts.iter().filter_map(|it| of(it)).reduce(add);
+    let total = |per_unit: fn(&pb::Verdict) -> Option<f64>| {
+        verdicts.iter().filter_map(|it| Some(per_unit(it)? * it.units as f64)).reduce(|sum, more| sum + more)
+    };
+    let is_capped = verdicts.iter().any(|verdict| verdict.uncapped_value_lift.is_some());
+    pb::JourneyInsight {
+        caused_goals: sum(|it| estimate(it.lift, it.margin, it.units as f64)),
+        caused_value: sum(|it| estimate(it.value_lift, it.value_margin, it.units as f64)),
+        net_value: sum(|it| estimate(it.net_lift, it.net_margin, it.units as f64)),
+        measured_cost: total(|it| it.net_lift.map(|_| it.cost_lift)),
+        uncapped_value: total(|it| it.uncapped_value_lift.or(it.value_lift)).filter(|_| is_capped),
         ..Default::default()
     }
 }

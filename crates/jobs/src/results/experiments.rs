@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_governance::PolicyTrial;
+use baton_journey::definitions::Definitions;
 use baton_journey::design::trial_design;
 use baton_journey::experiment::{self, ENFORCED, ExperimentStratum, HELD_OUT, VerdictObstacle, WAIVED};
 use baton_journey::goal;
@@ -14,8 +15,8 @@ use baton_journey::step::split::SplitStep;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{PolicyId, SegmentId};
 use baton_stats::{
-    ArmTotals, AssignmentWeighting, CounterKey, CounterKind, CounterMap, ExperimentMetric, StatsQuery,
-    StratifiedExperiment, VariantRef,
+    ArmTotals, AssignmentWeighting, CounterKey, CounterKind, CounterMap, ExperimentEvidence, ExperimentMetric,
+    StatsQuery, StratifiedExperiment, VariantRef,
 };
 use baton_wire::pb::v1 as pb;
 
@@ -49,11 +50,18 @@ pub fn experiments(
                 ..outline(journey, &experiment, &strata[0])
             };
             let split = experiment.splits.first().map(|(_, split)| *split);
-            let mut evidence = participants.evidence.for_design(journey.design(split), *segment);
-            if let Some(design) = original_design(library, version, journey, split) {
+            let designs = [Some(journey.design(split)), original_design(library, version, journey, split)];
+            let mut evidence = ExperimentEvidence::default();
+            for design in designs.into_iter().flatten() {
                 evidence.add(&participants.evidence.for_design(design, *segment));
             }
             verdicts::prepare(&mut counted, library, version, journey, split, &evidence);
+            if split.is_none() {
+                let earlier = holdout_designs(library, journey, &participants.evidence).into_iter();
+                let earlier = earlier.filter(|design| !designs.contains(&Some(*design)));
+                let parts = earlier.map(|design| (design, participants.evidence.for_design(design, *segment)));
+                verdicts::prepare_earlier(&mut counted, parts);
+            }
             all.push(counted);
         }
     }
@@ -70,9 +78,27 @@ fn original_design(
 ) -> Option<u64> {
     journey.entry.broadcast()?;
     let original = library.version(version)?.journeys.get(&journey.id)?;
-    let currency = |journey: &Journey| journey.revenue().map(|revenue| revenue.currency.clone());
     let design = original.design(split);
     (design != journey.design(split) && currency(original) == currency(journey)).then_some(design)
+}
+
+/// Returns the designs of a journey's hold-out whose amounts can be added to those of the present one. A shared
+/// hold-out has also measured the other journeys.
+fn holdout_designs(library: &DefinitionsLibrary, journey: &Journey, evidence: &ExperimentEvidence) -> BTreeSet<u64> {
+    let has_value = |journey: &Journey| journey.goal.as_ref().is_some_and(|goal| goal.value.is_some());
+    let is_comparable = |definitions: &Arc<Definitions>| {
+        definitions.journeys.get(&journey.id).is_some_and(|then| {
+            has_value(then) == has_value(journey)
+                && currency(then) == currency(journey)
+                && !definitions.journeys.values().any(|other| then.shares_holdout_with(other))
+        })
+    };
+    let cohorts = evidence.cohorts_with(HELD_OUT).into_iter();
+    cohorts.filter(|cohort| library.version(cohort.version).is_some_and(is_comparable)).map(|it| it.design).collect()
+}
+
+fn currency(journey: &Journey) -> Option<&str> {
+    journey.revenue().map(|revenue| revenue.currency.as_str())
 }
 
 fn outline(

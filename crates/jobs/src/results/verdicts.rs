@@ -1,5 +1,6 @@
 //! The verdicts of experiments. Each node prepares its evidence, and the node that received the call judges the sum.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use baton_governance::PolicyTrial;
@@ -53,6 +54,12 @@ pub(super) fn prepare(
     }
 }
 
+/// Adds this node's evidence about the other designs of a hold-out, after [`prepare`].
+pub(super) fn prepare_earlier(experiment: &mut pb::Experiment, parts: impl Iterator<Item = (u64, ExperimentEvidence)>) {
+    let Some(basis) = &mut experiment.basis else { return };
+    basis.earlier_partial_counts = parts.map(|(design, part)| (design, encode_evidence(&part).into())).collect();
+}
+
 /// Like [`prepare`], for the trial of a policy. Its goal has its own value, so all of that counts as profit.
 pub(super) fn prepare_trial(experiment: &mut pb::Experiment, trial: &PolicyTrial, evidence: &ExperimentEvidence) {
     experiment.basis = Some(pb::VerdictBasis {
@@ -68,10 +75,17 @@ pub(super) fn prepare_trial(experiment: &mut pb::Experiment, trial: &PolicyTrial
 
 /// Adds the evidence of another node.
 pub(super) fn add(basis: &mut pb::VerdictBasis, more: &pb::VerdictBasis) {
-    if more.since_version == basis.since_version {
-        let mut sum = evidence(basis);
+    let sum = |known: &[u8], more: &[u8]| {
+        let mut sum = evidence(known);
         sum.add(&evidence(more));
-        basis.partial_counts = encode_evidence(&sum).into();
+        encode_evidence(&sum).into()
+    };
+    if more.since_version == basis.since_version {
+        basis.partial_counts = sum(&basis.partial_counts, &more.partial_counts);
+        for (design, more) in &more.earlier_partial_counts {
+            let known = basis.earlier_partial_counts.entry(*design).or_default();
+            *known = sum(known, more);
+        }
     }
 }
 
@@ -79,7 +93,12 @@ pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
     let pb::Experiment { arms, basis: Some(basis), split, policy, .. } = experiment else { return };
     let names = arms.iter().map(|arm| arm.name.as_str()).collect();
     let terms = AnalysisOptions { arms: names, margin: basis.profit_margin, is_holdout: split.is_empty(), looks };
-    let analysis = ExperimentAnalysis::from_evidence(&evidence(basis), &terms);
+    let analysis = ExperimentAnalysis::from_evidence(&evidence(&basis.partial_counts), &terms);
+    for counts in basis.earlier_partial_counts.drain().collect::<BTreeMap<_, _>>().into_values() {
+        let earlier = ExperimentAnalysis::from_evidence(&evidence(&counts), &terms);
+        let measured = earlier.verdicts.into_iter().filter(|verdict| verdict.conversion.or(verdict.value).is_some());
+        basis.earlier_verdicts.extend(measured.map(|verdict| verdict_to_pb(verdict, earlier.cap.is_some())));
+    }
     let period = |(cohort, counts): (ExperimentCohort, Vec<ArmTotals>)| {
         let waived_share = cohort.fit.filter(|_| !policy.is_empty()).map(baton_learning::to_share);
         pb::ExperimentPeriod {
@@ -130,8 +149,8 @@ pub fn check_tracking(
     }
 }
 
-fn evidence(basis: &pb::VerdictBasis) -> ExperimentEvidence {
-    decode_evidence(&basis.partial_counts).unwrap_or_default()
+fn evidence(partial_counts: &[u8]) -> ExperimentEvidence {
+    decode_evidence(partial_counts).unwrap_or_default()
 }
 
 fn verdict_to_pb(verdict: ArmVerdict, is_capped: bool) -> pb::Verdict {

@@ -83,6 +83,10 @@ pub fn insight_notes(insight: &pb::JourneyInsight) -> Vec<String> {
     let amount = |amount: f64| money(format!("{amount:.2}"), &insight.currency);
     let cost = insight.sending_cost + insight.step_cost;
     let notes = [
+        insight.includes_earlier_versions.then(|| {
+            "The amounts include results from before the journey or a price changed, which the finding leaves out."
+                .to_owned()
+        }),
         insight.uncapped_value.map(|value| {
             format!("The totals of the largest buyers are capped. Uncapped, it caused {}.", amount(value))
         }),
