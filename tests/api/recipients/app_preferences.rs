@@ -48,3 +48,15 @@ async fn an_app_shows_and_changes_what_the_customer_receives() {
     shop.operator.run("customer erase ada --reason asked").await;
     assert_eq!(call(&shop, &key, None).await.status, 401);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_does_not_show_the_subscriptions_of_an_address_that_its_customer_has_typed() {
+    let shop = RecipientFixture::start("---\n{kind: Topic, id: recovery, default: unsubscribed}").await;
+    let contacts = [json!({"email": "ben@example.org", "subscribed": true})];
+    let request = json!({"contacts": contacts, "topics": ["recovery"], "name": "list.csv", "by": "sam"});
+    shop.call("Contact/Import", &request).await;
+    shop.ingest([traits("ada", &json!({"email": "ben@example.org"}))]).await;
+    let shown = call(&shop, &key(&shop, true).await, None).await.json();
+    let recovery = shown["topics"].as_array().unwrap().iter().find(|topic| topic["id"] == "recovery").unwrap();
+    assert_eq!(recovery["subscribed"], false);
+}
