@@ -69,6 +69,8 @@ pub struct KeyRotateArgs {
     /// Name of the API key
     name: String,
     /// Period for which the old secret remains valid; use `0s` if it has leaked
+    ///
+    /// A key has at most two valid secrets, so the overlap of an earlier rotation ends at once.
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_duration)]
     overlap: SignedDuration,
     /// Name to record in the audit log
