@@ -31,7 +31,7 @@ pub use self::plan::RestorePlan;
 pub use self::round::{
     ArchiveBase, ArchiveLog, ArchiveRound, ArchiveSchedule, ArchivedGroup, ArchivedPosition, RoundReport,
 };
-pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, only_suppression_list};
+pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, only_opt_outs, only_suppression_list};
 use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";
@@ -61,7 +61,7 @@ pub enum AppendOutcome {
     Stored,
     /// The previous manifest is gone.
     Gone,
-    /// A copy of the cluster has written this round.
+    /// A copy of the cluster has written this round, or a later one.
     Taken,
 }
 
@@ -100,7 +100,9 @@ impl ClusterArchive {
         let name = manifest_name(round.number);
         let text = round.to_text().into_bytes();
         if round.number > 1 && self.location.get(&manifest_name(round.number - 1)).await?.is_none() {
-            return Ok(AppendOutcome::Gone);
+            // The round of a cluster on an old copy of its disks may have expired.
+            let is_behind = self.newest_number().await? > round.number;
+            return Ok(if is_behind { AppendOutcome::Taken } else { AppendOutcome::Gone });
         }
         // Not every server honours the condition of `create`.
         if self.location.get(&name).await?.is_none() && self.location.create(&name, text.clone()).await? {

@@ -28,6 +28,7 @@ pub struct SeriesEntry {
 }
 
 /// A backup whose manifest has been written.
+#[derive(Clone)]
 pub struct CompleteBackup {
     /// Its directory.
     pub location: StoreDirectory,

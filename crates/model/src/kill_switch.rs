@@ -78,10 +78,13 @@ impl SendingPause {
     /// service messages.
     pub const BY_REPUTATION: &str = "reputation";
 
-    /// Returns whether the pause applies to a category. A campaign's bounce rate must not stop transactional messages
-    /// such as login codes.
+    /// The value of `by` when Baton pauses everything because its archive has data that it lacks.
+    pub const BY_ARCHIVE: &str = "archive";
+
+    /// Returns whether the pause applies to a category. Those two pauses begin without an operator, so they must not
+    /// stop transactional messages such as login codes.
     pub fn applies_to(&self, category: Category) -> bool {
-        category != Category::Transactional || self.by.as_str() != Self::BY_REPUTATION
+        category != Category::Transactional || ![Self::BY_REPUTATION, Self::BY_ARCHIVE].contains(&self.by.as_str())
     }
 }
 

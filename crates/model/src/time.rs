@@ -11,6 +11,9 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
+/// How much the clocks of two shards may differ.
+pub const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
+
 /// Rounds a timestamp down to whole milliseconds.
 pub fn to_millis(instant: Timestamp) -> Timestamp {
     if instant.subsec_nanosecond() % 1_000_000 == 0 {

@@ -269,6 +269,24 @@ async fn a_copy_of_the_cluster_begins_its_own_archive() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_archive_is_not_ahead_of_a_backup_of_survivors() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut old = archiving(directory.path(), "").await;
+    visit(&old, "ada", 1).await;
+    operator(&old).until_archived().await;
+    let survivors = old.sink().with_file_name("survivors").display().to_string();
+    let id = run(&old, &["cluster", "status"]).await.1["id"].take();
+    operator(&old).run(&format!("backup {survivors} --survivors-of {}", id.as_str().unwrap())).await;
+    old.kill().await;
+
+    let new = empty(directory.path(), "").await;
+    operator(&new).run(&format!("restore {survivors}")).await;
+    let health = async || operator(&new).try_run("cluster health").await.unwrap_or_else(|problems| problems);
+    let names_it = async || Some(health().await).filter(|text| text.contains("never expires"));
+    assert!(!eventually("health names the predecessor", names_it).await.contains("later data"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_backup_role_takes_a_backup_whose_restore_warns_without_the_kill_switch() {
     let directory = tempfile::tempdir().unwrap();
     let backups = directory.path().to_str().unwrap();

@@ -88,8 +88,12 @@ impl RecipientFixture {
     }
 
     pub async fn crash(&mut self) {
+        self.cluster.node_mut(1).kill().await.unwrap();
+        self.start_again().await;
+    }
+
+    pub async fn start_again(&mut self) {
         let node = self.cluster.node_mut(1);
-        node.kill().await.unwrap();
         node.start().unwrap();
         node.wait_until_ready(Duration::from_mins(1)).await.unwrap();
     }

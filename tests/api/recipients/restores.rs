@@ -1,10 +1,12 @@
 //! What recipients get after a restore.
 
+use std::process::Command;
+
 use baton_client::Answer;
 use serde_json::{Value, json};
 use tests::waiting::{eventually, now};
 
-use super::fixture::{RecipientFixture, archive_settings, consent, event, recipients, traits};
+use super::fixture::{RecipientFixture, archive_settings, consent, event, recipients, subscription, traits};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_supplement_brings_what_no_service_can_send_again() {
@@ -43,6 +45,74 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
             assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_ins() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = format!("backup {} -o json", directory.path().display());
+    let mut shop = RecipientFixture::start("").await;
+    for customer in ["ada", "ben", "cleo", "dan"] {
+        shop.join(customer).await;
+    }
+    shop.ingest([traits("eve", &json!({"email": "eve@example.org"}))]).await;
+    let older: Value = shop.operator.run(&backup).await.parse().unwrap();
+    shop.ingest([consent("ada", "denied"), subscription("ben", "offers", "unsubscribed"), consent("eve", "granted")])
+        .await;
+    let newer: Value = shop.operator.run(&backup).await.parse().unwrap();
+    shop.ingest([consent("cleo", "denied")]).await;
+    shop.operator.run(&format!("{backup} --supplement")).await;
+
+    let restore = format!("restore {}", older["place"].as_str().unwrap());
+    for shard_count in [3, 2] {
+        shop.replace(shard_count).await;
+        shop.operator.run("cluster kill-switch --everything --reason restored").await;
+        shop.operator.run(&restore).await;
+        shop.operator.release().await;
+        for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("dan", 1), ("eve", 0)] {
+            assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
+        }
+    }
+
+    let files = std::fs::read_dir(newer["place"].as_str().unwrap()).unwrap().map(|entry| entry.unwrap());
+    let shard = files.into_iter().find(|file| file.file_name().to_string_lossy().starts_with("shard")).unwrap();
+    // An unchanged shard is a link to the file of the older backup.
+    std::fs::remove_file(shard.path()).unwrap();
+    std::fs::write(shard.path(), "damaged").unwrap();
+    shop.replace(3).await;
+    let output = shop.operator.run(&restore).await;
+    assert!(output.contains("skipped some opt-outs of the newer backup"), "{output}");
+    assert_eq!(shop.trigger("cleo", "offer-email").await.len(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
+    let archive = tempfile::tempdir().unwrap();
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
+    shop.join("ada").await;
+    shop.operator.until_archived().await;
+    let data = shop.cluster.node(1).home().join("data");
+    let snapshot = data.with_extension("snapshot");
+    shop.cluster.node_mut(1).kill().await.unwrap();
+    assert!(Command::new("cp").arg("-a").args([&data, &snapshot]).status().unwrap().success());
+    shop.start_again().await;
+    for event in [consent("ada", "denied"), event("ada", "Visited", &json!({}))] {
+        shop.ingest([event]).await;
+        shop.operator.until_archived().await;
+    }
+    shop.cluster.node_mut(1).kill().await.unwrap();
+    std::fs::remove_dir_all(&data).unwrap();
+    std::fs::rename(&snapshot, &data).unwrap();
+    shop.start_again().await;
+
+    let is_paused = async || shop.operator.run("cluster kill-switch").await.contains("earlier copy").then_some(());
+    eventually("the node pauses", is_paused).await;
+    shop.ingest([event("ada", "offer-email", &json!({"mark": "offer"}))]).await;
+    shop.ingest([event("ada", "receipt-email", &json!({"mark": "receipt"}))]).await;
+    eventually("the receipt", async || shop.received_so_far("receipt").pop()).await;
+    assert!(shop.received_so_far("offer").is_empty());
+    shop.operator.run("cluster kill-switch --everything --off").await;
+    eventually("the offer", async || shop.received_so_far("offer").pop()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

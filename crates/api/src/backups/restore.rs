@@ -16,7 +16,7 @@ use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
 use baton_model::kill_switch::KillSwitches;
 use baton_model::suppression::{SuppressionAction, SuppressionEntry, SuppressionRecord, SuppressionStatement};
 use baton_model::text_id::KeyName;
-use baton_model::time::saturating_add;
+use baton_model::time::{CLOCK_SKEW_MAX, saturating_add};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
@@ -31,15 +31,11 @@ use baton_storage::records::{
     take_kill_switches, take_link_key, take_opt_outs, take_restoration,
 };
 use baton_wire::pb::admin::v1 as pb;
-use jiff::SignedDuration;
 
 use super::{BackupPart, BackupPiece, BackupService, Stage};
 
 /// The opt-outs that are written to the suppression list in one batch.
 const OPT_OUTS_AT_ONCE: usize = 2_000;
-
-/// How much the clocks of two shards may differ.
-pub(crate) const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
 
 impl BackupService {
     /// Writes one piece into a cluster without customers and documents. Repeating a piece changes nothing.

@@ -8,7 +8,7 @@ use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_worker::shards::ServedShard;
 
-use baton_model::time::saturating_add;
+use baton_model::time::{CLOCK_SKEW_MAX, saturating_add};
 use baton_ports::errors::ClusterError;
 use baton_rpc::status::RpcError;
 use baton_storage::chunk::RowChunk;
@@ -19,7 +19,6 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use jiff::Timestamp;
 
-use super::restore::CLOCK_SKEW_MAX;
 use super::{BackupPart, BackupService, PieceStream};
 
 /// The customers of one read.

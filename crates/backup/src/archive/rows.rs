@@ -5,9 +5,10 @@ use std::pin::Pin;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
 use baton_storage::records::suppression_list::backed_up_rows;
-use baton_storage::records::{LinkKey, take_link_key};
+use baton_storage::records::{LinkKey, supplement, take_link_key};
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
+use jiff::Timestamp;
 
 use crate::{BackupError, BackupErrorKind, PieceStream};
 
@@ -45,6 +46,12 @@ impl LogPiece {
 pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
     let range = backed_up_rows();
     to_pieces(from_pieces(pieces).try_filter(move |row| std::future::ready(range.contains(&row.key))).boxed_local())
+}
+
+/// Reduces the pieces of a backup's shard to the opt-outs that arrived from `since` on, as a supplement has them.
+pub fn only_opt_outs(pieces: PieceStream<'_>, since: Timestamp) -> PieceStream<'_> {
+    let opt_out = move |row| std::future::ready(supplement::row_for_opt_out(&row, since).map_err(decode_error));
+    to_pieces(from_pieces(pieces).try_filter_map(opt_out).boxed_local())
 }
 
 /// Finds the key of links in the pieces of a backup's documents. A restored cluster inherits that key.

@@ -207,8 +207,10 @@ async fn a_round_is_written_once_and_old_bases_expire() {
         (archive.append(&of_copy).await, archive.append(round).await),
         (Ok(AppendOutcome::Taken), Ok(AppendOutcome::Stored))
     );
-    of_copy.number = 3;
-    assert_eq!(archive.append(&of_copy).await, Ok(AppendOutcome::Gone));
+    for (number, expected) in [(3, AppendOutcome::Taken), (round.number + 2, AppendOutcome::Gone)] {
+        of_copy.number = number;
+        assert_eq!(archive.append(&of_copy).await, Ok(expected), "round {number}");
+    }
 }
 
 fn first_round() -> ArchiveRound {

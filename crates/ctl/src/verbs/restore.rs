@@ -105,6 +105,9 @@ impl RestoreArgs {
             manifest.parts.iter().partition(|part| part.shard.is_some());
         let restore = |part| sender.restore(part, &bar);
         stream::iter(shards).map(restore).buffer_unordered(self.at_once.get()).try_collect::<()>().await?;
+        if target.format >= DataFormat::ARCHIVES.0 {
+            erasures.warnings.extend(sender.restore_newer_opt_outs().await?);
+        }
         if let Some(changed) = changed_settings {
             let call = async |node: baton_client::Node, request| node.cluster().set_settings(request).await;
             connection.client().ask(admin::SetSettingsRequest { by: self.by.clone(), ..changed }, call).await?;
@@ -178,9 +181,10 @@ fn build_output(input: &RestoreInput, is_active: bool, catch_up: Option<String>)
         .supplement
         .as_ref()
         .map(|added| format!("added the opt-outs, confirmations and merges in {}", added.location.address()));
-    let newer = input.newer.as_ref().map(|newer| {
-        format!("took the suppression list and the keys from the newer {}", newer.backup.location.address())
-    });
+    let newer = input
+        .newer
+        .as_ref()
+        .map(|newer| format!("took the opt-outs and the keys from the newer {}", newer.backup.location.address()));
     let lines = [Some(restored), moment, supplement, newer, catch_up, missing];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if lost.is_empty() { CliExit::Success } else { CliExit::Incomplete };

@@ -7,11 +7,21 @@ use std::sync::Arc;
 
 use baton_backup::ArchiveHead;
 use baton_backup::archive::ArchiveRound;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
 use baton_model::format::DataFormat;
+use baton_model::kill_switch::KillSwitchScope;
+use baton_model::profile::SendingPause;
+use baton_model::time::saturating_add;
+use baton_rpc::audit_actor::AuditActor;
+use jiff::SignedDuration;
 use tokio::time::sleep;
 
 use super::{Archiver, IDLE_INTERVALS, Result};
 use crate::lock;
+
+/// How long a cluster that is behind its archive pauses, which is the longest time of a kill switch.
+const PAUSE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// How a predecessor compares with what this cluster got from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,7 +45,7 @@ impl Archiver {
         let ahead = self.predecessors_in(PredecessorState::Ahead).into_iter().map(|address| {
             format!(
                 "the archive {address} has later data that this cluster lacks, which may include opt-outs: unless that \
-                 is intended, turn on the kill switch and restore that archive instead"
+                 is intended, stop sending with the kill switch and restore that archive instead"
             )
         });
         ahead.chain(replaced).collect()
@@ -50,6 +60,31 @@ impl Archiver {
             )
         };
         self.predecessors_in(PredecessorState::Growing).into_iter().map(problem).collect()
+    }
+
+    /// Turns on the kill switch, because `archive` has continued without this cluster. This one runs on a copy of the
+    /// disks, so it would repeat messages, and lacks the opt-outs since the copy.
+    pub(super) async fn pause_sending(&self, archive: &str) -> Result<()> {
+        let system = &self.customers.system;
+        let now = self.customers.clock.now();
+        let scope = KillSwitchScope::Everything;
+        // An operator's switch also stops transactional messages, and must not be replaced.
+        let is_on = system.kill_switches(now).iter().any(|switch| switch.scope == scope);
+        if is_on || system.format() < DataFormat::ARCHIVE_PREDECESSORS {
+            return Ok(());
+        }
+        let by = AuditActor::component(SendingPause::BY_ARCHIVE);
+        let reason = format!(
+            "this cluster runs on an earlier copy of its disks, and may lack opt-outs that {} has; transactional \
+             messages are still sent",
+            self.address_of(archive)
+        );
+        let pause = SendingPause { by: by.owner()?, reason, since: now, until: Some(saturating_add(now, PAUSE)) };
+        let turn_on = |update: &mut TopologyUpdate| {
+            update.set_kill_switch(&scope, Some(pause), now);
+            Ok(())
+        };
+        Ok(system.administer(AuditedCall::new(format!("kill-switch {scope}"), &by), turn_on).await?)
     }
 
     fn predecessors_in(&self, wanted: PredecessorState) -> Vec<String> {

@@ -99,7 +99,10 @@ impl Archiver {
         let is_requested = self.base_requested() > Some(round.time);
         let reason = match outcome {
             AppendOutcome::Stored => return Ok(archive),
-            AppendOutcome::Taken => "another cluster writes to this one",
+            AppendOutcome::Taken => {
+                self.pause_sending(&round.archive).await?;
+                "another cluster writes to this one"
+            }
             AppendOutcome::Gone if round.number == 0 || has_moved || is_requested => "this one is not in the location",
             AppendOutcome::Gone => return Err(self.gone_error(&round.archive)),
         };

@@ -11,6 +11,7 @@ use baton_customer::{
 use baton_model::confirmation::SIGN_UP_ID_PREFIX;
 use baton_model::event::Event;
 use baton_model::text_id::{EventName, MessageId};
+use baton_model::value::EncodedFields;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
@@ -57,20 +58,16 @@ pub fn rows_for_customer(
 }
 
 /// If a write from a shard's log contains a permission event, returns the row that replays it.
-pub fn row_for_log_write(RowWrite { key, value }: &RowWrite) -> Result<Option<RowWrite>, ReadRowError> {
-    let Some(value) = value else { return Ok(None) };
-    let malformed = |cause| ReadRowError::row("input", key, cause);
-    if RowKind::from_key(key) == Some(RowKind::Backlog) {
-        let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
-        return Ok(is_permission(&waiting.event.name, &waiting.event.message_id)
-            .then(|| RowWrite { key: key.clone(), value: Some(value.clone()) }));
-    }
-    let Some((_, key::CustomerPart::Input(number))) = key::customer_row(key) else { return Ok(None) };
-    let (customer, _) = key::customer_of(key)?;
-    // Offset the number, so that it cannot collide with those of events that were already in the backlog.
-    let number = number + u64::from(u32::MAX);
-    Ok(to_permission_event(decode_row(history::VERSION, value).map_err(malformed)?)
-        .map(|event| backlog_event_write(&customer, number, Some(&event))))
+pub fn row_for_log_write(write: &RowWrite) -> Result<Option<RowWrite>, ReadRowError> {
+    row_for_event(write, |_| true)
+}
+
+/// If a row of a backup contains an opt-out that arrived from `since` on, returns the row that replays it.
+pub fn row_for_opt_out(row: &RowWrite, since: Timestamp) -> Result<Option<RowWrite>, ReadRowError> {
+    row_for_event(row, |stored| {
+        let event = &stored.event;
+        stored.received_at >= since && PERMISSION_EVENTS.contains(&event.name.as_str()) && is_opt_out(&event.properties)
+    })
 }
 
 /// Numbers the stored events among `rows` so that they follow those that their customers already have.
@@ -83,6 +80,25 @@ pub fn renumber_events(records: &dyn Records, mut rows: Vec<RowWrite>) -> Result
         *number += 1;
     }
     Ok(rows)
+}
+
+fn row_for_event(
+    RowWrite { key, value }: &RowWrite,
+    is_wanted: impl Fn(&BacklogEvent) -> bool,
+) -> Result<Option<RowWrite>, ReadRowError> {
+    let Some(value) = value else { return Ok(None) };
+    let malformed = |cause| ReadRowError::row("input", key, cause);
+    if RowKind::from_key(key) == Some(RowKind::Backlog) {
+        let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
+        return Ok((is_permission(&waiting.event.name, &waiting.event.message_id) && is_wanted(&waiting))
+            .then(|| RowWrite { key: key.clone(), value: Some(value.clone()) }));
+    }
+    let Some((_, key::CustomerPart::Input(number))) = key::customer_row(key) else { return Ok(None) };
+    let (customer, _) = key::customer_of(key)?;
+    // Offset the number, so that it cannot collide with those of events that were already in the backlog.
+    let number = number + u64::from(u32::MAX);
+    let event = to_permission_event(decode_row(history::VERSION, value).map_err(malformed)?).filter(is_wanted);
+    Ok(event.map(|event| backlog_event_write(&customer, number, Some(&event))))
 }
 
 fn applied_permission_events(
@@ -111,26 +127,32 @@ fn is_permission(name: &EventName, id: &MessageId) -> bool {
         || (name.as_str() == "identify" && id.as_str().starts_with(SIGN_UP_ID_PREFIX))
 }
 
+/// Whether a permission event takes a permission away. Those about devices have no status.
+fn is_opt_out(properties: &EncodedFields) -> bool {
+    matches!(properties.text("status"), None | Some("denied" | "unsubscribed"))
+}
+
 fn to_permission_event(input: HistoryRow) -> Option<BacklogEvent> {
     let HistoryInput::Event { event, traits, .. } = input.input else { return None };
     // The replayed event gets a timestamp, with which an undated import could reverse opt-outs. Such imports are
     // therefore replayed only if they are opt-outs themselves.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
-    let is_opt_out = matches!(event.properties.text("status"), None | Some("denied" | "unsubscribed"));
-    (is_permission(&event.name, &event.message_id) && (is_opt_out || !is_undated_import)).then(|| {
-        let replayed = Event {
-            message_id: event.message_id.clone(),
-            former_message_id: None,
-            kind: event.kind,
-            name: event.name.clone(),
-            client_timestamp: event.client_timestamp.clone(),
-            timestamp: Some(event.occurred_at),
-            sent_at: None,
-            historical: event.historical,
-            properties: event.properties.clone(),
-            context: event.context.clone(),
-            traits,
-        };
-        BacklogEvent { received_at: event.received_at, event: replayed }
-    })
+    (is_permission(&event.name, &event.message_id) && (is_opt_out(&event.properties) || !is_undated_import)).then(
+        || {
+            let replayed = Event {
+                message_id: event.message_id.clone(),
+                former_message_id: None,
+                kind: event.kind,
+                name: event.name.clone(),
+                client_timestamp: event.client_timestamp.clone(),
+                timestamp: Some(event.occurred_at),
+                sent_at: None,
+                historical: event.historical,
+                properties: event.properties.clone(),
+                context: event.context.clone(),
+                traits,
+            };
+            BacklogEvent { received_at: event.received_at, event: replayed }
+        },
+    )
 }

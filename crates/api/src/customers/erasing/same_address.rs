@@ -9,6 +9,7 @@ use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
+use baton_model::time::CLOCK_SKEW_MAX;
 use baton_model::time::{saturating_add, to_millis};
 use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
@@ -21,7 +22,6 @@ use baton_storage::records::suppression_list::SuppressionChange;
 use baton_wire::pb::v1 as pb;
 use tonic::Request;
 
-use crate::backups::restore::CLOCK_SKEW_MAX;
 use crate::customers::CustomerService;
 use crate::customers::subscribers::{narrow_to_subscriber, other_holders};
 
@@ -81,7 +81,7 @@ impl CustomerService {
         Ok(response)
     }
 
-    /// Keeps an import without ids from bringing the person back, under any email address that they have had.
+    /// Keeps an import from bringing the person back, under any email address that they have had.
     pub(super) async fn mark_emails_as_erased(&self, profile: &Profile) -> Result<(), ClusterError> {
         let hasher = self.list.hasher()?;
         let mark =

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use baton_customer::SectionSet;
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, MergeStep};
+use baton_model::time::CLOCK_SKEW_MAX;
 use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{self, MergeCall};
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_worker::job_runner::Job;
 use baton_worker::shards::ServedShard;
 
-use crate::backups::restore::CLOCK_SKEW_MAX;
 use crate::customers::CustomerService;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);

@@ -22,7 +22,7 @@ pub(super) struct RestoreInput {
     /// The backup or, for an archive, the equivalent backup.
     pub backup: CompleteBackup,
     pub supplement: Option<CompleteBackup>,
-    /// A later backup of the same cluster or of its successor, whose suppression list and keys apply.
+    /// A later backup of the same cluster or of its successor, whose opt-outs and keys apply.
     pub newer: Option<NewerBackup>,
     /// Describes the later backups that cannot be used.
     pub warnings: Vec<String>,

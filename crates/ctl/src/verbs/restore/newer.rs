@@ -3,10 +3,12 @@
 
 use std::cmp::Reverse;
 
-use baton_backup::archive::{link_key_in, only_suppression_list};
+use baton_backup::archive::{link_key_in, only_opt_outs, only_suppression_list};
 use baton_backup::series::{self, SeriesEntry};
 use baton_backup::{AgeIdentities, BackupPart, CompleteBackup, PieceStream, S3Config, StoreDirectory};
+use baton_wire::pb::admin::v1::PieceOrigin;
 use futures::stream::{self, StreamExt};
+use jiff::Timestamp;
 
 use crate::backup::IdentityArgs;
 use crate::{CliError, CliExit};
@@ -14,6 +16,8 @@ use crate::{CliError, CliExit};
 /// A backup or a supplement whose documents and keys are intact.
 pub(super) struct NewerBackup {
     pub backup: CompleteBackup,
+    /// If it is a supplement, the backup that it belongs to.
+    base: Option<CompleteBackup>,
     identities: AgeIdentities,
 }
 
@@ -52,8 +56,9 @@ impl NewerBackup {
                 continue;
             }
             let supplement = backup.supplement().await.inspect_err(|error| skip(&error.to_string()));
-            for candidate in supplement.ok().flatten().into_iter().chain([backup]) {
-                match Self::open(candidate, identity).await {
+            let supplement = supplement.ok().flatten().map(|supplement| (supplement, Some(backup.clone())));
+            for (candidate, base) in supplement.into_iter().chain([(backup, None)]) {
+                match Self::open(candidate, base, identity).await {
                     Ok(intact) => return Some(intact),
                     Err(failure) => skip(&failure.message),
                 }
@@ -71,12 +76,28 @@ impl NewerBackup {
         self.backup.manifest.keys.as_ref().map(|part| self.pieces(part))
     }
 
-    async fn open(backup: CompleteBackup, identity: &IdentityArgs) -> Result<Self, CliError> {
+    /// The opt-outs that each of its shards has received from `since` on. Opt-ins are left out, because they may be the
+    /// bad data. A shard's files are verified only while they are read.
+    pub fn opt_outs(&self, since: Timestamp) -> impl Iterator<Item = (PieceOrigin, PieceStream<'_>)> {
+        self.base.iter().chain([&self.backup]).flat_map(move |CompleteBackup { location, manifest }| {
+            (0..).zip(manifest.shards()).map(move |(position, id)| {
+                let files = manifest.parts.iter().filter(|part| part.shard == Some(id)).flat_map(BackupPart::files);
+                let origin = PieceOrigin { shard: position, shard_count: manifest.shard_count };
+                (origin, only_opt_outs(location.pieces(files.collect(), &self.identities), since))
+            })
+        })
+    }
+
+    async fn open(
+        backup: CompleteBackup,
+        base: Option<CompleteBackup>,
+        identity: &IdentityArgs,
+    ) -> Result<Self, CliError> {
         let identities = identity.open(&backup.location, backup.manifest.sample()).await?;
         for file in documents(&backup).chain(&backup.manifest.keys).flat_map(BackupPart::files) {
             backup.location.verify(&file, &|_| ()).await?;
         }
-        Ok(Self { backup, identities })
+        Ok(Self { backup, base, identities })
     }
 
     fn pieces(&self, part: &BackupPart) -> PieceStream<'_> {

@@ -1,10 +1,11 @@
 //! Sends the pieces (chunks of rows) of a backup to the shards that need them.
 
+use baton_model::time::{CLOCK_SKEW_MAX, saturating_add};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::restore_piece_request::Stage;
-use futures::TryStreamExt;
-use futures::future::try_join_all;
+use futures::future::{ready, try_join_all};
+use futures::{StreamExt, TryStreamExt};
 use indicatif::ProgressBar;
 use tokio::sync::Mutex;
 
@@ -41,6 +42,31 @@ impl<'a> PieceSender<'a> {
             bar,
         )
         .await
+    }
+
+    /// Adds the opt-outs that customers have in the newer backup, after the shards have been restored. Returns a
+    /// warning for each of its shards that cannot be read, which may be why an older backup is restored.
+    pub(super) async fn restore_newer_opt_outs(&self) -> Result<Vec<String>, CliError> {
+        let shards = self.from.backup.manifest.parts.iter().filter(|part| part.shard.is_some());
+        let Some((newer, oldest)) = self.from.newer.as_ref().zip(shards.min_by_key(|part| part.at)) else {
+            return Ok(Vec::new());
+        };
+        let mut warnings = Vec::new();
+        for (origin, opt_outs) in newer.opt_outs(saturating_add(oldest.at, -CLOCK_SKEW_MAX)) {
+            let request = admin::RestorePieceRequest {
+                shard: Some(origin.shard * self.shard_count / origin.shard_count),
+                origin: Some(origin),
+                source_shard: None,
+                supplement: true,
+                ..self.request(oldest)
+            };
+            let mut damage = None;
+            let readable =
+                opt_outs.scan((), |(), piece| ready(piece.map_err(|error| damage = Some(error)).ok().map(Ok)));
+            self.send_all(readable.boxed_local(), request, &ProgressBar::hidden()).await?;
+            warnings.extend(damage.map(|error| format!("skipped some opt-outs of the newer backup: {error}")));
+        }
+        Ok(warnings)
     }
 
     async fn send_all(
