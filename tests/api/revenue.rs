@@ -142,10 +142,31 @@ async fn every_entry_is_observed_and_only_a_material_edit_restarts_the_verdict()
     let [low, high] = ["low", "high"].map(|end| all["caused_value"][end].as_f64().unwrap());
     assert!(all["finding"] == "does_not_pay" && (low..high).contains(&(20.0 * 3.0 * recipients)), "{all}");
     assert_eq!(all["measured_cost"].as_f64(), Some((2.0 + 2.0 + 18.0) * recipients), "all three mailings count");
+    assert!(all["caused_goals"]["estimate"].as_f64() < Some(0.7 * recipients), "each customer counts once: {all}");
     shop.caller.apply(&REVENUE.replace("margin: 0.5", "margin: 1")).await;
     assert_eq!(insight(&shop, "").await["finding"], "unclear");
     shop.caller.apply(&OFFER.replace("cost: 2", "cost: 18").replace("share: 0.5", "share: 0.1")).await;
     assert_eq!(insight(&shop, "").await["finding"], "earlier_results", "customers change sides");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn versions_that_are_too_small_for_a_verdict_count_in_the_caused_value() {
+    let shop = StatsFixture::open(2, &format!("{REVENUE}{OFFER}")).await;
+    for (cost, customers) in (1..).zip([0..200, 200..230, 230..260, 260..290]) {
+        shop.caller.apply(&OFFER.replace("cost: 2", &format!("cost: {cost}"))).await;
+        shop.advance_to(&day(cost)).await;
+        shop.ingest(event_for_each(customers, "Looked", &json!({}))).await;
+    }
+    shop.advance_to("2024-01-04T06:31:00Z").await;
+    let recipients: BTreeSet<_> = shop.messages().await.into_iter().map(|message| message.customer_id).collect();
+    let buyers = recipients.iter().step_by(2);
+    let timely = |id| pb::Event { timestamp: day(4), ..track(id, "order", "Bought", &json!({"total": 10})) };
+    let revenue = 10.0 * f64::from(u32::try_from(buyers.len()).unwrap());
+    shop.ingest(buyers.map(|id| timely(id))).await;
+    shop.advance_to(&day(12)).await;
+    let found = insight(&shop, "").await;
+    assert!((found["caused_value"]["estimate"].as_f64().unwrap() - revenue).abs() < 0.05 * revenue, "{found}");
+    assert_eq!(found["finding"], "earlier_results");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_jobs::results::earnings::{
-    credit, holdout, incremental_effect, journey_insight, shared_with, with_earlier_verdicts,
+    credit, holdout, incremental_effect, journey_insight, shared_with, with_earlier_results,
 };
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::invalid_field;
@@ -49,7 +49,7 @@ impl InsightService {
             }
             journeys.push(pb::JourneyInsight {
                 currency: currency.clone(),
-                ..with_earlier_verdicts(journey_insight(row, &experiments, attribution), &experiments)
+                ..with_earlier_results(journey_insight(row, &experiments, attribution), &experiments, row.entered)
             });
             holdouts.extend(holdout(&experiments).filter(|it| !shared_with(it).is_empty()).map(|it| (row, it.clone())));
         }

@@ -41,18 +41,12 @@ pub fn journey_insight(
 /// The fields that follow from a hold-out, in a period with so many entries.
 pub fn incremental_effect(holdout: &pb::Experiment, entries: u64) -> pb::JourneyInsight {
     let arm = holdout.arms.get(1).cloned().unwrap_or_default();
-    let verdict = arm.verdict.unwrap_or_default();
+    let verdict = arm.verdict.clone().unwrap_or_default();
     let has_earlier = holdout.basis.as_ref().is_none_or(|basis| basis.has_earlier_results);
     if matches!(verdict.finding.as_str(), "" | "too_early") && has_earlier && arm.lift.or(arm.value_lift).is_some() {
-        let units = arm.units.saturating_sub(arm.open_units).min(entries) as f64;
-        return pb::JourneyInsight {
-            caused_goals: estimate(arm.lift, arm.margin, units),
-            caused_value: estimate(arm.value_lift, arm.value_margin, units),
-            finding: "earlier_results".to_owned(),
-            ..Default::default()
-        };
+        return pb::JourneyInsight { finding: "earlier_results".to_owned(), ..of_first_windows(&arm, entries) };
     }
-    let amounts = amounts(&[&verdict]);
+    let amounts = of_verdict(&verdict);
     let finding = match verdict.finding.as_str() {
         "better" if amounts.net_value.is_some() => "pays_off",
         "worse" if amounts.net_value.is_some() => "does_not_pay",
@@ -68,15 +62,18 @@ pub fn incremental_effect(holdout: &pb::Experiment, entries: u64) -> pb::Journey
 
 /// Adds what a journey caused before its verdict was restarted, so that the amounts cover the same period as its
 /// messages and its credit. The finding remains that of the `present` verdict.
-pub fn with_earlier_verdicts(present: pb::JourneyInsight, experiments: &[pb::Experiment]) -> pb::JourneyInsight {
-    let Some(holdout) = holdout(experiments).filter(|holdout| shared_with(holdout).is_empty()) else { return present };
-    let earlier = holdout.basis.as_ref().map_or(&[][..], |basis| &basis.earlier_verdicts);
-    if earlier.is_empty() {
-        return present;
-    }
-    let all = amounts(&holdout.arms.iter().skip(1).flat_map(|arm| &arm.verdict).chain(earlier).collect::<Vec<_>>());
+pub fn with_earlier_results(
+    present: pb::JourneyInsight,
+    experiments: &[pb::Experiment],
+    entries: u64,
+) -> pb::JourneyInsight {
+    let own = holdout(experiments).filter(|holdout| shared_with(holdout).is_empty());
+    let combined = own.and_then(|own| own.basis.as_ref()?.combined_verdict.as_ref().zip(own.arms.get(1)));
+    let Some((verdict, arm)) = combined else { return present };
+    let all = of_verdict(verdict);
     pb::JourneyInsight {
-        caused_goals: all.caused_goals,
+        // A customer who takes part again has no second first window.
+        caused_goals: of_first_windows(arm, entries).caused_goals.or(present.caused_goals),
         caused_value: all.caused_value,
         net_value: all.net_value,
         measured_cost: all.measured_cost,
@@ -87,25 +84,26 @@ pub fn with_earlier_verdicts(present: pb::JourneyInsight, experiments: &[pb::Exp
     }
 }
 
-/// The sum of the amounts that the verdicts have measured. The margins are added in full, because the same customers
-/// can take part in several verdicts.
-fn amounts(verdicts: &[&pb::Verdict]) -> pb::JourneyInsight {
-    let add = |one: pb::Estimate, other: pb::Estimate| pb::Estimate {
-        estimate: one.estimate + other.estimate,
-        low: one.low + other.low,
-        high: one.high + other.high,
-    };
-    let sum = |of: fn(&pb::Verdict) -> Option<pb::Estimate>| verdicts.iter().filter_map(|it| of(it)).reduce(add);
-    let total = |per_unit: fn(&pb::Verdict) -> Option<f64>| {
-        verdicts.iter().filter_map(|it| Some(per_unit(it)? * it.units as f64)).reduce(|sum, more| sum + more)
-    };
-    let is_capped = verdicts.iter().any(|verdict| verdict.uncapped_value_lift.is_some());
+/// The amounts that follow from each customer's first window, whatever the version.
+fn of_first_windows(arm: &pb::ExperimentArm, entries: u64) -> pb::JourneyInsight {
+    let units = arm.units.saturating_sub(arm.open_units).min(entries) as f64;
     pb::JourneyInsight {
-        caused_goals: sum(|it| estimate(it.lift, it.margin, it.units as f64)),
-        caused_value: sum(|it| estimate(it.value_lift, it.value_margin, it.units as f64)),
-        net_value: sum(|it| estimate(it.net_lift, it.net_margin, it.units as f64)),
-        measured_cost: total(|it| it.net_lift.map(|_| it.cost_lift)),
-        uncapped_value: total(|it| it.uncapped_value_lift.or(it.value_lift)).filter(|_| is_capped),
+        caused_goals: estimate(arm.lift, arm.margin, units),
+        caused_value: estimate(arm.value_lift, arm.value_margin, units),
+        ..Default::default()
+    }
+}
+
+/// The amounts that follow from a verdict.
+fn of_verdict(verdict: &pb::Verdict) -> pb::JourneyInsight {
+    let units = verdict.units as f64;
+    let net_value = estimate(verdict.net_lift, verdict.net_margin, units);
+    pb::JourneyInsight {
+        caused_goals: estimate(verdict.lift, verdict.margin, units),
+        caused_value: estimate(verdict.value_lift, verdict.value_margin, units),
+        net_value,
+        measured_cost: net_value.map(|_| verdict.cost_lift * units),
+        uncapped_value: verdict.uncapped_value_lift.map(|lift| lift * units),
         ..Default::default()
     }
 }

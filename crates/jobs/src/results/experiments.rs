@@ -50,17 +50,17 @@ pub fn experiments(
                 ..outline(journey, &experiment, &strata[0])
             };
             let split = experiment.splits.first().map(|(_, split)| *split);
-            let designs = [Some(journey.design(split)), original_design(library, version, journey, split)];
-            let mut evidence = ExperimentEvidence::default();
-            for design in designs.into_iter().flatten() {
-                evidence.add(&participants.evidence.for_design(design, *segment));
-            }
-            verdicts::prepare(&mut counted, library, version, journey, split, &evidence);
+            let evidence_of = |designs: &BTreeSet<u64>| {
+                let mut evidence = ExperimentEvidence::default();
+                designs.iter().for_each(|design| evidence.add(&participants.evidence.for_design(*design, *segment)));
+                evidence
+            };
+            let present = original_design(library, version, journey, split).into_iter().chain([journey.design(split)]);
+            let present = present.collect();
+            verdicts::prepare(&mut counted, library, version, journey, split, &evidence_of(&present));
             if split.is_none() {
-                let earlier = holdout_designs(library, journey, &participants.evidence).into_iter();
-                let earlier = earlier.filter(|design| !designs.contains(&Some(*design)));
-                let parts = earlier.map(|design| (design, participants.evidence.for_design(design, *segment)));
-                verdicts::prepare_earlier(&mut counted, parts);
+                let earlier = &holdout_designs(library, journey, &participants.evidence) - &present;
+                verdicts::prepare_earlier(&mut counted, &evidence_of(&earlier));
             }
             all.push(counted);
         }

@@ -1,6 +1,6 @@
 //! The verdicts of experiments. Each node prepares its evidence, and the node that received the call judges the sum.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use baton_governance::PolicyTrial;
@@ -55,9 +55,10 @@ pub(super) fn prepare(
 }
 
 /// Adds this node's evidence about the other designs of a hold-out, after [`prepare`].
-pub(super) fn prepare_earlier(experiment: &mut pb::Experiment, parts: impl Iterator<Item = (u64, ExperimentEvidence)>) {
-    let Some(basis) = &mut experiment.basis else { return };
-    basis.earlier_partial_counts = parts.map(|(design, part)| (design, encode_evidence(&part).into())).collect();
+pub(super) fn prepare_earlier(experiment: &mut pb::Experiment, evidence: &ExperimentEvidence) {
+    if let Some(basis) = &mut experiment.basis {
+        basis.earlier_partial_counts = encode_evidence(evidence).into();
+    }
 }
 
 /// Like [`prepare`], for the trial of a policy. Its goal has its own value, so all of that counts as profit.
@@ -75,17 +76,10 @@ pub(super) fn prepare_trial(experiment: &mut pb::Experiment, trial: &PolicyTrial
 
 /// Adds the evidence of another node.
 pub(super) fn add(basis: &mut pb::VerdictBasis, more: &pb::VerdictBasis) {
-    let sum = |known: &[u8], more: &[u8]| {
-        let mut sum = evidence(known);
-        sum.add(&evidence(more));
-        encode_evidence(&sum).into()
-    };
     if more.since_version == basis.since_version {
-        basis.partial_counts = sum(&basis.partial_counts, &more.partial_counts);
-        for (design, more) in &more.earlier_partial_counts {
-            let known = basis.earlier_partial_counts.entry(*design).or_default();
-            *known = sum(known, more);
-        }
+        basis.partial_counts = encode_evidence(&sum(&basis.partial_counts, &more.partial_counts)).into();
+        let earlier = sum(&basis.earlier_partial_counts, &more.earlier_partial_counts);
+        basis.earlier_partial_counts = encode_evidence(&earlier).into();
     }
 }
 
@@ -94,10 +88,10 @@ pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
     let names = arms.iter().map(|arm| arm.name.as_str()).collect();
     let terms = AnalysisOptions { arms: names, margin: basis.profit_margin, is_holdout: split.is_empty(), looks };
     let analysis = ExperimentAnalysis::from_evidence(&evidence(&basis.partial_counts), &terms);
-    for counts in basis.earlier_partial_counts.drain().collect::<BTreeMap<_, _>>().into_values() {
-        let earlier = ExperimentAnalysis::from_evidence(&evidence(&counts), &terms);
-        let measured = earlier.verdicts.into_iter().filter(|verdict| verdict.conversion.or(verdict.value).is_some());
-        basis.earlier_verdicts.extend(measured.map(|verdict| verdict_to_pb(verdict, earlier.cap.is_some())));
+    let earlier = std::mem::take(&mut basis.earlier_partial_counts);
+    if !evidence(&earlier).selected.is_empty() {
+        let all = ExperimentAnalysis::from_evidence(&sum(&basis.partial_counts, &earlier), &terms);
+        basis.combined_verdict = combined_verdict(&all);
     }
     let period = |(cohort, counts): (ExperimentCohort, Vec<ArmTotals>)| {
         let waived_share = cohort.fit.filter(|_| !policy.is_empty()).map(baton_learning::to_share);
@@ -151,6 +145,31 @@ pub fn check_tracking(
 
 fn evidence(partial_counts: &[u8]) -> ExperimentEvidence {
     decode_evidence(partial_counts).unwrap_or_default()
+}
+
+fn sum(partial_counts: &[u8], more: &[u8]) -> ExperimentEvidence {
+    let mut sum = evidence(partial_counts);
+    sum.add(&evidence(more));
+    sum
+}
+
+/// The lifts of a hold-out across several designs, if it has any. A customer can take part in each design, and those
+/// results are not independent. The variance is at most as many times larger as a customer takes part.
+#[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
+fn combined_verdict(all: &ExperimentAnalysis) -> Option<pb::Verdict> {
+    let verdict = all.verdicts.first().filter(|verdict| verdict.conversion.or(verdict.value).is_some())?;
+    let designs: BTreeSet<_> = all.strata.iter().map(|(cohort, _)| cohort.design).collect();
+    let units: u64 = all.strata.iter().flat_map(|(_, arms)| arms).map(|arm| arm.units).sum();
+    let repeats = (units as f64 / all.newcomers.max(1) as f64).min(designs.len() as f64).max(1.0);
+    let widen = |margin: Option<f64>| margin.map(|margin| margin * repeats.sqrt());
+    let verdict = verdict_to_pb(*verdict, all.cap.is_some());
+    Some(pb::Verdict {
+        finding: String::new(),
+        margin: widen(verdict.margin),
+        value_margin: widen(verdict.value_margin),
+        net_margin: widen(verdict.net_margin),
+        ..verdict
+    })
 }
 
 fn verdict_to_pb(verdict: ArmVerdict, is_capped: bool) -> pb::Verdict {
