@@ -16,6 +16,7 @@ use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CorrelationKey;
+use baton_model::time::saturating_add;
 use baton_model::value::{EncodedFields, Value};
 use baton_rules::Expression;
 use baton_stats::{CounterKind, CounterValue, UnvaluedReason};
@@ -286,6 +287,9 @@ pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: 
     let since =
         (is_earlier && turn.environment.settings.format >= DataFormat::REVENUE).then_some(ended.event.occurred_at);
     let keeps_context = goal.reads_context() && turn.environment.settings.format >= DataFormat::TRIALS;
+    // A long return period keeps windows that have had no order to refund. They must not displace the others.
+    let late = saturating_add(turn.at, -LATENESS_DEFAULT);
+    let importance = |goal: &OpenGoal| (goal.is_reached || late <= goal.until, goal.until);
     let open_goals = &mut Arc::make_mut(&mut turn.state.enrolments).open_goals;
     open_goals.push(OpenGoal {
         enrolment: ended.id,
@@ -298,9 +302,9 @@ pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: 
         is_reached,
     });
     if open_goals.len() > Enrolments::OPEN_GOALS_MAX
-        && let Some(soonest) = (0..open_goals.len()).min_by_key(|index| open_goals[*index].until)
+        && let Some(least) = (0..open_goals.len()).min_by_key(|index| importance(&open_goals[*index]))
     {
-        open_goals.remove(soonest);
+        open_goals.remove(least);
     }
     let weight =
         |goals: &[OpenGoal]| goals.iter().flat_map(|goal| &goal.context).map(EncodedFields::weight).sum::<usize>();

@@ -101,7 +101,8 @@ impl Enrolments {
     /// The most exposures that are kept; further ones are computed each time, which gives the same variant for as long
     /// as the experiment's shares do not change.
     pub const EXPOSURES_MAX: usize = 1_000;
-    /// The most goals of ended enrolments that are watched. The one that ends soonest is evicted first.
+    /// The most goals of ended enrolments that are watched. Those that only wait for the refund of an order that never
+    /// came are evicted first, and then the one that ends soonest.
     pub const OPEN_GOALS_MAX: usize = 100;
     /// The most keys of `throttle` steps. The key whose passes all expire soonest is evicted first.
     pub const THROTTLES_MAX: usize = 500;

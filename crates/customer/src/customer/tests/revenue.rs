@@ -143,6 +143,19 @@ fn a_refund_counts_for_thirty_days_or_the_return_period() {
 }
 
 #[test]
+fn a_daily_journey_keeps_the_window_of_an_order_for_its_return_period() {
+    let refund = KEYED.replace('}', ", within: 180d}");
+    let mut buyer = Buyer::new("ana", &documents(&refund, REVENUE_GOAL, "{id: done, exit: done}"));
+    buyer.track("Looked, Bought a 100");
+    for _ in 0..120 {
+        buyer.fixture.now += SignedDuration::from_hours(24);
+        buyer.track("Looked");
+    }
+    buyer.track("Refunded a 30");
+    assert_eq!(buyer.goal_value(), 70);
+}
+
+#[test]
 fn a_refund_takes_back_what_its_order_added() {
     for (rates_of_order, expected) in [("{}", 100), ("{USD: 0.25}", 105)] {
         let mut buyer = Buyer::new("ana", &waiting(&format!("rates: {rates_of_order}, {KEYED}")));
