@@ -219,15 +219,16 @@ async fn an_import_skips_the_former_address_of_an_erased_customer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_with_new_ids_takes_an_erased_person_only_after_they_have_returned() {
     let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    shop.ingest([traits("crm-ben", &json!({"plan": "pro"}))]).await;
     for name in ["ada", "ben"] {
         shop.join(name).await;
         shop.erase(name).await;
         let result = shop.import_subscriber(&format!("{name}@example.org"), &format!("crm-{name}")).await;
         assert!(result["problem"].as_str().is_some_and(|problem| problem.contains("was erased")), "{result}");
-        assert_eq!(shop.customer(&format!("crm-{name}")).await, None);
     }
+    assert_eq!(shop.customer("crm-ada").await, None);
     shop.sign_up("ada@example.org").await;
-    shop.ingest([traits("crm-ben", &json!({"plan": "pro"}))]).await;
+    shop.ingest([traits("crm-ben", &json!({"email": "ben@example.org"}))]).await;
     for name in ["ada", "ben"] {
         let result = shop.import_subscriber(&format!("{name}@example.org"), &format!("crm-{name}")).await;
         assert_eq!(result["change"], "CONTACT_CHANGE_UPDATED", "{result}");

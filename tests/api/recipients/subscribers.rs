@@ -222,6 +222,7 @@ async fn an_opt_out_by_event_applies_under_a_new_id_after_an_erasure() {
         shop.join(id).await;
         shop.ingest([opt_out]).await;
         shop.erase(id).await;
+        shop.ingest([traits(&new_id, &json!({"email": email}))]).await;
         shop.import_subscriber(&email, &new_id).await;
         let earlier = pb::Event { timestamp: "2020-01-01T00:00:00Z".to_owned(), ..consent(&new_id, "granted") };
         shop.ingest([earlier]).await;

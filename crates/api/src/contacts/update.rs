@@ -322,19 +322,20 @@ impl ContactUpdate {
         permitted
     }
 
-    /// Why a contact must be skipped. An erased person's row makes no new customer, and without an id it does not go to
+    /// Why a contact must be skipped. An erased person's row gives their address to no customer, and without an id it does not go to
     /// an account that has the same address.
     fn obstacle(&self, listed: &RecipientSuppressions) -> Option<&'static str> {
         let has_returned = if self.is_matched_by_address {
             self.exists && self.customer.may_be_provisional() && !has_only_written(&self.profile)
         } else {
-            // Unlike a row of an old file, a request to create this id is deliberate.
-            self.exists || self.contact.is_create_only
+            // An import of old orders may have created the id, so only its address shows that the person is back. Unlike
+            // a row of an old file, a request to create the id is deliberate.
+            !self.traits.contains_key(self.contact.address.kind().name()) || self.contact.is_create_only
         };
         if !has_returned && !self.was_erased && listed.own.iter().any(|record| record.is_erased) {
             Some(
                 "a customer with this address was erased: if they have returned, they can sign up again, or your \
-                 service can send an event with their id",
+                 service can send the address in an event",
             )
         } else {
             (self.is_matched_by_address && !self.exists && !self.customer.may_be_provisional())
