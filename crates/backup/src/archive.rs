@@ -31,7 +31,9 @@ pub use self::plan::RestorePlan;
 pub use self::round::{
     ArchiveBase, ArchiveLog, ArchiveRound, ArchiveSchedule, ArchivedGroup, ArchivedPosition, RoundReport,
 };
-pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, only_opt_outs, only_suppression_list};
+pub use baton_storage::records::supplement::OptOutReplay;
+
+pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, note_merges, only_opt_outs, only_suppression_list};
 use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";

@@ -78,7 +78,7 @@ impl SendingPause {
     /// service messages.
     pub const BY_REPUTATION: &str = "reputation";
 
-    /// The value of `by` when Baton pauses everything because its archive has data that it lacks.
+    /// The value of `by` when Baton pauses the channels because its archive has data that it lacks.
     pub const BY_ARCHIVE: &str = "archive";
 
     /// Returns whether the pause applies to a category. Those two pauses begin without an operator, so they must not

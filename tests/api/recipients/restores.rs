@@ -52,14 +52,21 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
     let directory = tempfile::tempdir().unwrap();
     let backup = format!("backup {} -o json", directory.path().display());
     let mut shop = RecipientFixture::start("").await;
-    for customer in ["ada", "ben", "cleo", "dan"] {
+    for customer in ["ada", "ben", "cleo", "dan", "finn", "gus"] {
         shop.join(customer).await;
     }
     shop.ingest([traits("eve", &json!({"email": "eve@example.org"}))]).await;
     let older: Value = shop.operator.run(&backup).await.parse().unwrap();
     shop.ingest([consent("ada", "denied"), subscription("ben", "offers", "unsubscribed"), consent("eve", "granted")])
         .await;
+    // One merge is in the newer backup, and the other only in its supplement.
+    let merge = async |alias: &str, primary: &str| {
+        shop.operator.run(&format!("customer merge {alias} {primary} --reason twice")).await;
+        shop.until_merged(alias, primary).await;
+    };
+    merge("finn", "ben").await;
     let newer: Value = shop.operator.run(&backup).await.parse().unwrap();
+    merge("gus", "ada").await;
     shop.ingest([consent("cleo", "denied")]).await;
     shop.operator.run(&format!("{backup} --supplement")).await;
 
@@ -69,7 +76,8 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
         shop.operator.run("cluster kill-switch --everything --reason restored").await;
         shop.operator.run(&restore).await;
         shop.operator.release().await;
-        for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("dan", 1), ("eve", 0)] {
+        for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("dan", 1), ("eve", 0), ("finn", 0), ("gus", 0)]
+        {
             assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
         }
     }
@@ -90,6 +98,7 @@ async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
     let archive = tempfile::tempdir().unwrap();
     let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
     shop.join("ada").await;
+    shop.operator.run("cluster kill-switch --everything --reason snapshot").await;
     shop.operator.until_archived().await;
     let data = shop.cluster.node(1).home().join("data");
     let snapshot = data.with_extension("snapshot");
@@ -107,11 +116,12 @@ async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
 
     let is_paused = async || shop.operator.run("cluster kill-switch").await.contains("earlier copy").then_some(());
     eventually("the node pauses", is_paused).await;
+    shop.operator.run("cluster kill-switch --everything --off").await;
     shop.ingest([event("ada", "offer-email", &json!({"mark": "offer"}))]).await;
     shop.ingest([event("ada", "receipt-email", &json!({"mark": "receipt"}))]).await;
     eventually("the receipt", async || shop.received_so_far("receipt").pop()).await;
     assert!(shop.received_so_far("offer").is_empty());
-    shop.operator.run("cluster kill-switch --everything --off").await;
+    shop.operator.run("cluster kill-switch --channel email --off").await;
     eventually("the offer", async || shop.received_so_far("offer").pop()).await;
 }
 

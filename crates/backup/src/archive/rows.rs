@@ -4,11 +4,11 @@ use std::pin::Pin;
 
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
+use baton_storage::records::supplement::OptOutReplay;
 use baton_storage::records::suppression_list::backed_up_rows;
-use baton_storage::records::{LinkKey, supplement, take_link_key};
+use baton_storage::records::{LinkKey, take_link_key};
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
-use jiff::Timestamp;
 
 use crate::{BackupError, BackupErrorKind, PieceStream};
 
@@ -48,10 +48,15 @@ pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
     to_pieces(from_pieces(pieces).try_filter(move |row| std::future::ready(range.contains(&row.key))).boxed_local())
 }
 
-/// Reduces the pieces of a backup's shard to the opt-outs that arrived from `since` on, as a supplement has them.
-pub fn only_opt_outs(pieces: PieceStream<'_>, since: Timestamp) -> PieceStream<'_> {
-    let opt_out = move |row| std::future::ready(supplement::row_for_opt_out(&row, since).map_err(decode_error));
-    to_pieces(from_pieces(pieces).try_filter_map(opt_out).boxed_local())
+/// Shows the merges in the pieces of a backup's shard to `replay`.
+pub async fn note_merges(pieces: PieceStream<'_>, replay: &mut OptOutReplay) -> Result<(), BackupError> {
+    from_pieces(pieces).try_for_each(|row| std::future::ready(replay.note_merges(&row).map_err(decode_error))).await
+}
+
+/// Reduces the pieces of a backup's shard to the rows that replay its opt-outs, as a supplement has them.
+pub fn only_opt_outs<'a>(pieces: PieceStream<'a>, replay: &'a OptOutReplay) -> PieceStream<'a> {
+    let rows = from_pieces(pieces).map(|row| replay.rows_for(&row?).map(from_vec).map_err(decode_error));
+    to_pieces(rows.try_flatten().boxed_local())
 }
 
 /// Finds the key of links in the pieces of a backup's documents. A restored cluster inherits that key.

@@ -62,17 +62,21 @@ impl Archiver {
         self.predecessors_in(PredecessorState::Growing).into_iter().map(problem).collect()
     }
 
-    /// Turns on the kill switch, because `archive` has continued without this cluster. This one runs on a copy of the
-    /// disks, so it would repeat messages, and lacks the opt-outs since the copy.
+    /// Pauses the channels, because `archive` has continued without this cluster. This one runs on a copy of the disks,
+    /// so it would repeat messages, and lacks the opt-outs since the copy.
+    ///
+    /// The switch for everything would not do: it is often on in a copy, and the operator expects to turn it off.
     pub(super) async fn pause_sending(&self, archive: &str) -> Result<()> {
         let system = &self.customers.system;
-        let now = self.customers.clock.now();
-        let scope = KillSwitchScope::Everything;
-        // An operator's switch also stops transactional messages, and must not be replaced.
-        let is_on = system.kill_switches(now).iter().any(|switch| switch.scope == scope);
-        if is_on || system.format() < DataFormat::ARCHIVE_PREDECESSORS {
+        if system.format() < DataFormat::ARCHIVE_PREDECESSORS {
             return Ok(());
         }
+        let now = self.customers.clock.now();
+        let channels = self.customers.definitions.newest().current().taxonomy.channels.clone();
+        let mut scopes: Vec<_> = channels.into_keys().map(KillSwitchScope::Channel).collect();
+        // An operator's switch also stops transactional messages, and must not be replaced.
+        let on = system.kill_switches(now);
+        scopes.retain(|scope| on.iter().all(|switch| switch.scope != *scope));
         let by = AuditActor::component(SendingPause::BY_ARCHIVE);
         let reason = format!(
             "this cluster runs on an earlier copy of its disks, and may lack opt-outs that {} has; transactional \
@@ -81,10 +85,10 @@ impl Archiver {
         );
         let pause = SendingPause { by: by.owner()?, reason, since: now, until: Some(saturating_add(now, PAUSE)) };
         let turn_on = |update: &mut TopologyUpdate| {
-            update.set_kill_switch(&scope, Some(pause), now);
+            scopes.iter().for_each(|scope| update.set_kill_switch(scope, Some(pause.clone()), now));
             Ok(())
         };
-        Ok(system.administer(AuditedCall::new(format!("kill-switch {scope}"), &by), turn_on).await?)
+        Ok(system.administer(AuditedCall::new("kill-switch channels", &by), turn_on).await?)
     }
 
     fn predecessors_in(&self, wanted: PredecessorState) -> Vec<String> {

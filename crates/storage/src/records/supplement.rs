@@ -3,14 +3,14 @@
 //!
 //! The changes are expressed as stored events and merge requests, which a restored shard processes like any others.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::{
     CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim,
 };
 use baton_model::confirmation::SIGN_UP_ID_PREFIX;
 use baton_model::event::Event;
-use baton_model::text_id::{EventName, MessageId};
+use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::value::EncodedFields;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -59,15 +59,62 @@ pub fn rows_for_customer(
 
 /// If a write from a shard's log contains a permission event, returns the row that replays it.
 pub fn row_for_log_write(write: &RowWrite) -> Result<Option<RowWrite>, ReadRowError> {
-    row_for_event(write, |_| true)
+    let Some((number, event)) = permission_event_in(write)? else { return Ok(None) };
+    let (customer, _) = key::customer_of(&write.key)?;
+    Ok(Some(backlog_event_write(&customer, number, Some(&event))))
 }
 
-/// If a row of a backup contains an opt-out that arrived from `since` on, returns the row that replays it.
-pub fn row_for_opt_out(row: &RowWrite, since: Timestamp) -> Result<Option<RowWrite>, ReadRowError> {
-    row_for_event(row, |stored| {
-        let event = &stored.event;
-        stored.received_at >= since && PERMISSION_EVENTS.contains(&event.name.as_str()) && is_opt_out(&event.properties)
-    })
+/// Replays the opt-outs that a backup has received since an older one.
+///
+/// The merges since then are not replayed, because restoring an older backup is the only way to undo one. Each opt-out
+/// goes to all the ids that they have joined instead.
+#[derive(Debug)]
+pub struct OptOutReplay {
+    since: Timestamp,
+    /// The ids that each id was merged with.
+    partners: BTreeMap<CustomerId, BTreeSet<CustomerId>>,
+}
+
+impl OptOutReplay {
+    /// Replays what has arrived from `since` on.
+    pub fn new(since: Timestamp) -> Self {
+        Self { since, partners: BTreeMap::new() }
+    }
+
+    /// Notes the merges in a row. It must see all rows of the backup before [`Self::rows_for`] sees one.
+    pub fn note_merges(&mut self, row: &RowWrite) -> Result<(), ReadRowError> {
+        let mut requests = merges::repairs_after_restore(std::slice::from_ref(row), self.since)?;
+        if let Some(value) = row.value.as_ref().filter(|_| RowKind::from_key(&row.key) == Some(RowKind::Request)) {
+            let malformed = |cause| ReadRowError::row("request", &row.key, cause);
+            requests.push(decode_row(super::cluster::VERSION, value).map_err(malformed)?);
+        }
+        for CrossCustomerRequest { customer, other, task } in requests {
+            if matches!(task, CrossCustomerTask::Merge(_) | CrossCustomerTask::Resume(_) | CrossCustomerTask::Seal(_)) {
+                self.partners.entry(customer.clone()).or_default().insert(other.clone());
+                self.partners.entry(other).or_default().insert(customer);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the rows that replay the opt-out in a row, if it has one.
+    pub fn rows_for(&self, row: &RowWrite) -> Result<Vec<RowWrite>, ReadRowError> {
+        let is_wanted = |(_, BacklogEvent { received_at, event }): &(u64, BacklogEvent)| {
+            *received_at >= self.since
+                && PERMISSION_EVENTS.contains(&event.name.as_str())
+                && is_opt_out(&event.properties)
+        };
+        let Some((number, event)) = permission_event_in(row)?.filter(is_wanted) else { return Ok(Vec::new()) };
+        let (customer, _) = key::customer_of(&row.key)?;
+        let mut ids = BTreeSet::new();
+        let mut open = vec![&customer];
+        while let Some(id) = open.pop() {
+            if ids.insert(id) {
+                open.extend(self.partners.get(id).into_iter().flatten());
+            }
+        }
+        Ok(ids.into_iter().map(|id| backlog_event_write(id, number, Some(&event))).collect())
+    }
 }
 
 /// Numbers the stored events among `rows` so that they follow those that their customers already have.
@@ -82,23 +129,19 @@ pub fn renumber_events(records: &dyn Records, mut rows: Vec<RowWrite>) -> Result
     Ok(rows)
 }
 
-fn row_for_event(
-    RowWrite { key, value }: &RowWrite,
-    is_wanted: impl Fn(&BacklogEvent) -> bool,
-) -> Result<Option<RowWrite>, ReadRowError> {
+/// Returns the permission event in a row, stored or applied, with a number that orders it among those of its customer.
+fn permission_event_in(RowWrite { key, value }: &RowWrite) -> Result<Option<(u64, BacklogEvent)>, ReadRowError> {
     let Some(value) = value else { return Ok(None) };
     let malformed = |cause| ReadRowError::row("input", key, cause);
     if RowKind::from_key(key) == Some(RowKind::Backlog) {
         let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
-        return Ok((is_permission(&waiting.event.name, &waiting.event.message_id) && is_wanted(&waiting))
-            .then(|| RowWrite { key: key.clone(), value: Some(value.clone()) }));
+        let number = key.last_chunk().map_or(0, |number| u64::from_be_bytes(*number));
+        return Ok(is_permission(&waiting.event.name, &waiting.event.message_id).then_some((number, waiting)));
     }
     let Some((_, key::CustomerPart::Input(number))) = key::customer_row(key) else { return Ok(None) };
-    let (customer, _) = key::customer_of(key)?;
     // Offset the number, so that it cannot collide with those of events that were already in the backlog.
     let number = number + u64::from(u32::MAX);
-    let event = to_permission_event(decode_row(history::VERSION, value).map_err(malformed)?).filter(is_wanted);
-    Ok(event.map(|event| backlog_event_write(&customer, number, Some(&event))))
+    Ok(to_permission_event(decode_row(history::VERSION, value).map_err(malformed)?).map(|event| (number, event)))
 }
 
 fn applied_permission_events(

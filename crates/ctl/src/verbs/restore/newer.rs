@@ -3,12 +3,11 @@
 
 use std::cmp::Reverse;
 
-use baton_backup::archive::{link_key_in, only_opt_outs, only_suppression_list};
+use baton_backup::archive::{link_key_in, only_suppression_list};
 use baton_backup::series::{self, SeriesEntry};
 use baton_backup::{AgeIdentities, BackupPart, CompleteBackup, PieceStream, S3Config, StoreDirectory};
 use baton_wire::pb::admin::v1::PieceOrigin;
 use futures::stream::{self, StreamExt};
-use jiff::Timestamp;
 
 use crate::backup::IdentityArgs;
 use crate::{CliError, CliExit};
@@ -76,14 +75,13 @@ impl NewerBackup {
         self.backup.manifest.keys.as_ref().map(|part| self.pieces(part))
     }
 
-    /// The opt-outs that each of its shards has received from `since` on. Opt-ins are left out, because they may be the
-    /// bad data. A shard's files are verified only while they are read.
-    pub fn opt_outs(&self, since: Timestamp) -> impl Iterator<Item = (PieceOrigin, PieceStream<'_>)> {
-        self.base.iter().chain([&self.backup]).flat_map(move |CompleteBackup { location, manifest }| {
-            (0..).zip(manifest.shards()).map(move |(position, id)| {
+    /// Its shards, with those of the backup that it supplements. Their files are verified only while they are read.
+    pub fn shards(&self) -> impl Iterator<Item = (PieceOrigin, PieceStream<'_>)> {
+        self.base.iter().chain([&self.backup]).flat_map(|CompleteBackup { location, manifest }| {
+            (0..).zip(manifest.shards()).map(|(position, id)| {
                 let files = manifest.parts.iter().filter(|part| part.shard == Some(id)).flat_map(BackupPart::files);
                 let origin = PieceOrigin { shard: position, shard_count: manifest.shard_count };
-                (origin, only_opt_outs(location.pieces(files.collect(), &self.identities), since))
+                (origin, location.pieces(files.collect(), &self.identities))
             })
         })
     }

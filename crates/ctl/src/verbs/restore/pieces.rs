@@ -11,6 +11,7 @@ use tokio::sync::Mutex;
 
 use super::input::RestoreInput;
 use crate::{CliError, ClusterConnection};
+use baton_backup::archive::{OptOutReplay, note_merges, only_opt_outs};
 use baton_backup::{BackupPart, PieceStream};
 
 /// Sends one backup to one cluster.
@@ -44,15 +45,21 @@ impl<'a> PieceSender<'a> {
         .await
     }
 
-    /// Adds the opt-outs that customers have in the newer backup, after the shards have been restored. Returns a
-    /// warning for each of its shards that cannot be read, which may be why an older backup is restored.
+    /// Adds the opt-outs that customers have in the newer backup, after the shards have been restored. An older
+    /// backup is restored because of bad data or damage, so opt-ins are left out, and a shard that cannot be read only
+    /// adds a warning to the result.
     pub(super) async fn restore_newer_opt_outs(&self) -> Result<Vec<String>, CliError> {
         let shards = self.from.backup.manifest.parts.iter().filter(|part| part.shard.is_some());
         let Some((newer, oldest)) = self.from.newer.as_ref().zip(shards.min_by_key(|part| part.at)) else {
             return Ok(Vec::new());
         };
+        let mut replay = OptOutReplay::new(saturating_add(oldest.at, -CLOCK_SKEW_MAX));
+        for (_, pieces) in newer.shards() {
+            // The second reading reports the same damage.
+            let _ = note_merges(pieces, &mut replay).await;
+        }
         let mut warnings = Vec::new();
-        for (origin, opt_outs) in newer.opt_outs(saturating_add(oldest.at, -CLOCK_SKEW_MAX)) {
+        for (origin, pieces) in newer.shards() {
             let request = admin::RestorePieceRequest {
                 shard: Some(origin.shard * self.shard_count / origin.shard_count),
                 origin: Some(origin),
@@ -61,8 +68,8 @@ impl<'a> PieceSender<'a> {
                 ..self.request(oldest)
             };
             let mut damage = None;
-            let readable =
-                opt_outs.scan((), |(), piece| ready(piece.map_err(|error| damage = Some(error)).ok().map(Ok)));
+            let readable = only_opt_outs(pieces, &replay)
+                .scan((), |(), piece| ready(piece.map_err(|error| damage = Some(error)).ok().map(Ok)));
             self.send_all(readable.boxed_local(), request, &ProgressBar::hidden()).await?;
             warnings.extend(damage.map(|error| format!("skipped some opt-outs of the newer backup: {error}")));
         }
