@@ -115,6 +115,7 @@ impl ContactService {
                     parsed,
                     holders: AddressHolders::default(),
                     subscriber: None,
+                    has_opted_in: false,
                     result: pb::ContactResult::default(),
                 }),
                 Err(error) => results[index] = skipped(error.to_string()),

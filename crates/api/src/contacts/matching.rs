@@ -24,6 +24,8 @@ pub(super) struct ContactMatch {
     pub(super) holders: AddressHolders,
     /// The provisional customer who has the address, and is to be merged into the contact's id.
     pub(super) subscriber: Option<CustomerId>,
+    /// Whether that customer has subscribed or consented, and has not only written to us.
+    pub(super) has_opted_in: bool,
     pub(super) result: pb::ContactResult,
 }
 
@@ -55,8 +57,8 @@ impl ContactService {
         let absorbing: Vec<_> = open.iter_mut().filter(|one| one.subscriber.is_some()).collect();
         let claim = |one: &ContactMatch| pb::Contact {
             update_only: false,
-            // The subscriber may have signed up again after an erasure.
-            create_only: true,
+            // That permits the address of an erased person.
+            create_only: one.has_opted_in,
             matched_by_address: false,
             ..address_only(&one.contact, &one.contact.customer_id)
         };
@@ -160,7 +162,7 @@ impl ContactService {
     }
 
     async fn choose_customer(&self, one: &mut ContactMatch) -> Result<(), RpcError> {
-        let ContactMatch { contact, parsed, holders, subscriber, result, .. } = one;
+        let ContactMatch { contact, parsed, holders, subscriber, has_opted_in, result, .. } = one;
         contact.matched_by_address = contact.customer_id.is_empty();
         if contact.matched_by_address {
             match Box::pin(self.0.resolve(holders)).await? {
@@ -181,10 +183,12 @@ impl ContactService {
                 && parsed.address.kind() == AddressKind::Email
                 && others.iter().all(CustomerId::may_be_provisional);
             let first = others.first().cloned();
-            let is_free = others.is_empty()
-                || (may_absorb
-                    && !baton_customer::is_unverified(&traits_of(contact).unwrap_or_default())
-                    && Box::pin(self.0.describe(others)).await?.iter().all(Holder::is_provisional));
+            let mut is_free = others.is_empty();
+            if !is_free && may_absorb && !baton_customer::is_unverified(&traits_of(contact).unwrap_or_default()) {
+                let others = Box::pin(self.0.describe(others)).await?;
+                is_free = others.iter().all(Holder::is_provisional);
+                *has_opted_in = others.iter().any(Holder::has_opted_in);
+            }
             contact.update_only |= !is_free;
             *subscriber = first.filter(|_| !contact.update_only && !contact.create_only);
         }

@@ -79,7 +79,7 @@ impl RestoreArgs {
         let location = StoreDirectory::open(&self.place, &server).await?;
         let target = fetch_cluster(connection).await?;
         let settings = settings(connection).await?;
-        let input = self.open(location, &server, &target).await?;
+        let input = Box::pin(self.open(location, &server, &target)).await?;
         let backup = &input.backup;
         let manifest = &backup.manifest;
         let keys = self.keys.part_to_restore(manifest, &target, input.waits_for_release())?;

@@ -85,7 +85,9 @@ impl Archiver {
         );
         let pause = SendingPause { by: by.owner()?, reason, since: now, until: Some(saturating_add(now, PAUSE)) };
         let turn_on = |update: &mut TopologyUpdate| {
-            scopes.iter().for_each(|scope| update.set_kill_switch(scope, Some(pause.clone()), now));
+            for scope in &scopes {
+                update.set_kill_switch(scope, Some(pause.clone()), now);
+            }
             Ok(())
         };
         Ok(system.administer(AuditedCall::new("kill-switch channels", &by), turn_on).await?)

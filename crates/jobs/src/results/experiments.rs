@@ -52,7 +52,9 @@ pub fn experiments(
             let split = experiment.splits.first().map(|(_, split)| *split);
             let evidence_of = |designs: &BTreeSet<u64>| {
                 let mut evidence = ExperimentEvidence::default();
-                designs.iter().for_each(|design| evidence.add(&participants.evidence.for_design(*design, *segment)));
+                for design in designs {
+                    evidence.add(&participants.evidence.for_design(*design, *segment));
+                }
                 evidence
             };
             let present = original_design(library, version, journey, split).into_iter().chain([journey.design(split)]);

@@ -180,22 +180,21 @@ fn to_permission_event(input: HistoryRow) -> Option<BacklogEvent> {
     // The replayed event gets a timestamp, with which an undated import could reverse opt-outs. Such imports are
     // therefore replayed only if they are opt-outs themselves.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
-    (is_permission(&event.name, &event.message_id) && (is_opt_out(&event.properties) || !is_undated_import)).then(
-        || {
-            let replayed = Event {
-                message_id: event.message_id.clone(),
-                former_message_id: None,
-                kind: event.kind,
-                name: event.name.clone(),
-                client_timestamp: event.client_timestamp.clone(),
-                timestamp: Some(event.occurred_at),
-                sent_at: None,
-                historical: event.historical,
-                properties: event.properties.clone(),
-                context: event.context.clone(),
-                traits,
-            };
-            BacklogEvent { received_at: event.received_at, event: replayed }
-        },
-    )
+    let is_replayed = is_opt_out(&event.properties) || !is_undated_import;
+    (is_permission(&event.name, &event.message_id) && is_replayed).then(|| {
+        let replayed = Event {
+            message_id: event.message_id.clone(),
+            former_message_id: None,
+            kind: event.kind,
+            name: event.name.clone(),
+            client_timestamp: event.client_timestamp.clone(),
+            timestamp: Some(event.occurred_at),
+            sent_at: None,
+            historical: event.historical,
+            properties: event.properties.clone(),
+            context: event.context.clone(),
+            traits,
+        };
+        BacklogEvent { received_at: event.received_at, event: replayed }
+    })
 }
