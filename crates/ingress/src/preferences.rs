@@ -88,7 +88,8 @@ impl PreferenceService for CustomerPreferences {
         let read = async move {
             let target = self.open_link(&link)?;
             let known = self.customer(&target, Instant::now() + REQUEST_TIMEOUT).await?;
-            let choices = self.page_choices(&target, &known, &self.effective_statements(&target, &known).await?).await;
+            let in_effect = self.effective_statements(&target, &known, None).await?;
+            let choices = self.page_choices(&target, &known, &in_effect).await;
             Ok(TopicPreferences { why: self.send_explanation(&target).await, ..choices })
         };
         read.boxed()
@@ -168,8 +169,11 @@ impl CustomerPreferences {
         // After an erasure, nobody is left to send to, unless the person has signed up again.
         let is_erased =
             target.send.is_some() && known.traits.is_empty() && known.devices.is_empty() && target.address.is_some();
-        let mut is_blocked = known.has_withdrawn_consent
-            || (is_erased && self.subscriptions_of_other_id(target.address.as_ref(), known).await.is_empty());
+        let mut is_blocked = known.has_withdrawn_consent;
+        if is_erased {
+            let of_other_id = self.subscriptions_of_other_id(target.address.as_ref(), known).await;
+            is_blocked |= of_other_id.is_none_or(|statements| statements.is_empty());
+        }
         if let Some(address) = self.address(target, known) {
             is_blocked |= self.is_blocked(address).await;
         }
@@ -211,7 +215,7 @@ impl CustomerPreferences {
         let mut salt = String::new();
         loop {
             let known = self.customer(target, end).await?;
-            let mut in_effect = self.effective_statements(target, &known).await?;
+            let mut in_effect = self.effective_statements(target, &known, Some(change)).await?;
             let mut missing = self.missing_statements(target, change, &known, &in_effect);
             if self.is_for_former_address(target, &known) {
                 missing.retain(|(_, value)| *value == Subscription::Unsubscribed);

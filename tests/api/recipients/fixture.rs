@@ -9,12 +9,14 @@ use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
-use tests::curl::{curl, public_address};
+use tests::curl::{CurlResponse, curl, public_address};
 use tests::events::{identify, track};
 use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tests::waiting::eventually;
 
 pub(super) const CHANNELS: [&str; 5] = ["email", "sms", "whatsapp", "chat", "push"];
+
+pub(super) const SHARD_COUNT: u32 = 3;
 
 /// In place of a status: the provider accepts nothing, and responds too late.
 pub(super) const TIMEOUT: u16 = 504;
@@ -60,11 +62,14 @@ impl RecipientFixture {
     }
 
     pub async fn with_settings(settings: &str, documents: &str) -> Self {
+        Self::with_config(LocalClusterConfig::new(tests::binary::baton(), 1), settings, documents).await
+    }
+
+    pub async fn with_config(mut config: LocalClusterConfig, settings: &str, documents: &str) -> Self {
         let received: Arc<Mutex<Vec<DeliveredMessage>>> = Arc::default();
         let status = Arc::new(AtomicU16::new(200));
         let provider = provider(Arc::clone(&received), Arc::clone(&status)).await;
-        let mut config = LocalClusterConfig::new(tests::binary::baton(), 1);
-        config.shard_count = 3;
+        config.shard_count = SHARD_COUNT;
         config.every_node.settings = format!(
             "{settings}
             telemetry.json = true
@@ -194,13 +199,17 @@ impl RecipientFixture {
 
     /// Opens the link at the end of a message, or posts a form to it. Returns the page.
     pub async fn follow(&self, message: &DeliveredMessage, form: Option<&str>) -> String {
+        let reply = self.try_follow(message, form).await;
+        assert_eq!(reply.status, 200, "{}", reply.body);
+        reply.body
+    }
+
+    pub async fn try_follow(&self, message: &DeliveredMessage, form: Option<&str>) -> CurlResponse {
         let origin = format!("http://{}", public_address(self.cluster.node(1).log()));
         let url = message.text.split_whitespace().last().unwrap().replace(PUBLIC, &origin);
         let mut words = vec![url.as_str()];
         words.extend(form.into_iter().flat_map(|form| ["--data", form]));
-        let reply = curl(&words, b"").await;
-        assert_eq!(reply.status, 200, "{}", reply.body);
-        reply.body
+        curl(&words, b"").await
     }
 }
 

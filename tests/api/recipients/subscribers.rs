@@ -1,5 +1,9 @@
 //! Who can claim a subscriber's address, and what a subscriber has agreed to.
 
+use std::time::Duration;
+
+use baton_local_cluster::{ElectionTimeouts, LocalClusterConfig};
+use baton_model::slots::SlotTable;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use jiff::SignedDuration;
@@ -7,7 +11,7 @@ use serde_json::{Value, json};
 use tests::curl::{curl, public_address};
 use tests::waiting::{eventually, now};
 
-use super::fixture::{RecipientFixture, consent, event, subscription, traits, unique};
+use super::fixture::{DeliveredMessage, RecipientFixture, SHARD_COUNT, consent, event, subscription, traits, unique};
 
 pub(super) const FORM: &str = "---
 {kind: Template, id: confirm, subject: Confirm, text: '{{ context.email }} {{ message.confirm_url }}'}
@@ -22,6 +26,16 @@ pub(super) const NEWSLETTER: &str = "
 {kind: Journey, id: news, category: marketing, topic: offers, purpose: ads, entry: {schedule: {at: now}},
   steps: [{id: send, message: {channel: email, template: news}}]}
 ";
+
+const WEEKLY: &str = "---
+{kind: Topic, id: weekly, default: unsubscribed}
+---
+{kind: Journey, id: weekly, category: marketing, topic: weekly, purpose: ads, entry: {event: weekly},
+  steps: [{id: send, message: {channel: email, template: offer}}]}
+";
+
+/// The preference page's form, with `offers` ticked and `weekly` unticked.
+const LEAVE_WEEKLY: &str = "wish=ticked&shown=weekly&shown=offers&topic=offers";
 
 impl RecipientFixture {
     /// Returns the contact's result.
@@ -274,24 +288,50 @@ async fn an_opt_out_spares_a_subscriber_who_took_over_a_former_address() {
     assert!(gets_offers("typo@example.org").await);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_accounts_link_can_end_the_subscription_of_its_address() {
-    let weekly = "---
-{kind: Topic, id: weekly, default: unsubscribed}
----
-{kind: Journey, id: weekly, category: marketing, topic: weekly, purpose: ads, entry: {event: weekly},
-  steps: [{id: send, message: {channel: email, template: offer}}]}
-";
-    let shop = RecipientFixture::start(weekly).await;
+/// Subscribes ada@example.org to `weekly`, and returns an offer that the account `ada` got at the same address.
+async fn offer_to_a_subscribers_account(shop: &RecipientFixture) -> DeliveredMessage {
     let contacts = [json!({"email": "ada@example.org", "subscribed": true})];
     let request = json!({"contacts": contacts, "topics": ["weekly"], "name": "list.csv", "by": "sam"});
     shop.call("Contact/Import", &request).await;
     shop.join("ada").await;
     assert_eq!(shop.trigger("ada@example.org", "weekly").await.len(), 1);
+    shop.trigger("ada", "offer-email").await.remove(0)
+}
 
-    let offer = shop.trigger("ada", "offer-email").await.remove(0);
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accounts_link_can_end_the_subscription_of_its_address() {
+    let shop = RecipientFixture::start(WEEKLY).await;
+    let offer = offer_to_a_subscribers_account(&shop).await;
     let page = shop.follow(&offer, None).await;
     assert!(page.contains("value=\"weekly\" checked"), "{page}");
-    shop.follow(&offer, Some("wish=ticked&shown=weekly&shown=offers&topic=offers")).await;
+    shop.follow(&offer, Some(LEAVE_WEEKLY)).await;
+    assert!(shop.trigger("ada@example.org", "weekly").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accounts_link_ends_the_subscription_of_its_address_while_another_shard_is_unavailable() {
+    let config = LocalClusterConfig {
+        late_nodes: 1,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::new(tests::binary::baton(), 4)
+    };
+    let mut shop = RecipientFixture::with_config(config, "", WEEKLY).await;
+    shop.operator.until_settled().await;
+    let offer = offer_to_a_subscribers_account(&shop).await;
+
+    // Only this shard has replicas on both nodes that fail.
+    let own = SlotTable::initial(SHARD_COUNT).shard_of(&"ada".parse().unwrap());
+    let other = (own.0 + 1) % SHARD_COUNT;
+    shop.cluster.node_mut(4).start().unwrap();
+    let command = format!("cluster move {other} --from 1 --to 4 --wait");
+    eventually("the move", async || shop.operator.try_run(&command).await.ok()).await;
+    for number in [3, 4] {
+        shop.cluster.node_mut(number).kill().await.unwrap();
+    }
+    let is_saved = async || (shop.try_follow(&offer, Some(LEAVE_WEEKLY)).await.status == 200).then_some(());
+    eventually("the other shards have leaders", is_saved).await;
+
+    shop.cluster.node_mut(3).start().unwrap();
+    shop.cluster.node_mut(3).wait_until_ready(Duration::from_mins(1)).await.unwrap();
     assert!(shop.trigger("ada@example.org", "weekly").await.is_empty());
 }

@@ -26,7 +26,7 @@ impl CustomerPreferences {
                 return Err(InboxError::Key("the visitor has signed in: create a key for the customer".to_owned()));
             }
             let Some(change) = change else {
-                let in_effect = self.effective_statements(&target, &known).await.map_err(unavailable)?;
+                let in_effect = self.effective_statements(&target, &known, None).await.map_err(unavailable)?;
                 return Ok(self.page_choices(&target, &known, &in_effect).await);
             };
             // An opt-out is saved even if another topic in the request is wrong.

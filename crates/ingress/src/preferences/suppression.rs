@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use baton_api::internal_client::CustomerContactState;
+use baton_api::internal_client::{AddressOwner, CustomerContactState};
 use baton_control::suppression::{BY_PAGE, new_statement_id};
 use baton_delivery::links::UnsubscribeTarget;
 use baton_model::address::{AddressKind, LookupAddress};
@@ -16,6 +16,7 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
 use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Value};
 use baton_ports::preferences::{PreferenceChange, PreferencesError};
+use jiff::Timestamp;
 use tokio::time::timeout;
 
 use super::{CustomerPreferences, TopicStatements, source, unavailable};
@@ -36,18 +37,21 @@ impl CustomerPreferences {
     }
 
     /// Returns the choice that applies to each topic, whether it was made by this customer or by another with the same
-    /// address.
+    /// address. If the other customer cannot be read, they are assumed to have every topic that `change` leaves, so
+    /// that those opt-outs are recorded.
     pub(super) async fn effective_statements(
         &self,
         target: &UnsubscribeTarget,
         known: &CustomerContactState,
+        change: Option<&PreferenceChange>,
     ) -> Result<TopicStatements, PreferencesError> {
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let address = self.address(target, known);
         let mut statements = known.subscriptions.clone();
         // Only a link proves the address. In an app, the customer may have typed another person's.
-        for (topic, theirs) in self.subscriptions_of_other_id(target.address.as_ref(), known).await {
+        let of_other_id = self.subscriptions_of_other_id(target.address.as_ref(), known).await;
+        for (topic, theirs) in of_other_id.unwrap_or_else(|| assumed_subscriptions(change, self.clock.now())) {
             if theirs.value == Subscription::Subscribed && statements.get(&topic).is_none_or(|own| own.at < theirs.at) {
                 statements.insert(topic, theirs);
             }
@@ -103,24 +107,28 @@ impl CustomerPreferences {
     }
 
     /// Returns the statements of the customer who stands for an email address, if that is another one. The person may
-    /// have signed up under another id, and must be able to leave those topics too. An opt-out must work while a shard
-    /// is unavailable, so a failed lookup is ignored.
+    /// have signed up under another id, and must be able to leave those topics too. Returns `None` if the lookup fails,
+    /// as it does while any shard is unavailable.
     pub(super) async fn subscriptions_of_other_id(
         &self,
         address: Option<&CanonicalAddress>,
         known: &CustomerContactState,
-    ) -> TopicStatements {
-        let read = async {
-            let email = address.filter(|address| address.kind == ChannelKind::Email)?;
-            let email = LookupAddress::new(AddressKind::Email, &email.text)?;
-            let other = self.calls.owner(&email).await.ok()??;
-            let is_mailbox = LookupAddress::new(AddressKind::Email, other.id.as_str()) == Some(email);
-            if (other.is_shared && !is_mailbox) || Some(&other.id) == known.id.as_ref() {
-                return None;
-            }
-            Some(self.calls.customer(&other.id, OTHER_ID_TIMEOUT).await.ok()?.subscriptions)
+    ) -> Option<TopicStatements> {
+        let email = address.filter(|address| address.kind == ChannelKind::Email);
+        let Some(email) = email.and_then(|email| LookupAddress::new(AddressKind::Email, &email.text)) else {
+            return Some(TopicStatements::new());
         };
-        timeout(OTHER_ID_TIMEOUT, Box::pin(read)).await.ok().flatten().unwrap_or_default()
+        let is_other_id = |owner: &AddressOwner| {
+            let is_mailbox = LookupAddress::new(AddressKind::Email, owner.id.as_str()).as_ref() == Some(&email);
+            (is_mailbox || !owner.is_shared) && Some(&owner.id) != known.id.as_ref()
+        };
+        let read = async {
+            match self.calls.owner(&email).await.ok()?.filter(is_other_id) {
+                Some(other) => Some(self.calls.customer(&other.id, OTHER_ID_TIMEOUT).await.ok()?.subscriptions),
+                None => Some(TopicStatements::new()),
+            }
+        };
+        timeout(OTHER_ID_TIMEOUT, Box::pin(read)).await.ok().flatten()
     }
 
     /// Whether the address has an entry that stops all marketing, and that no subscription lifts. The page works
@@ -223,6 +231,13 @@ impl CustomerPreferences {
         };
         written.and(audited).map_err(unavailable)
     }
+}
+
+/// Returns a subscription to each topic that a selection leaves.
+fn assumed_subscriptions(change: Option<&PreferenceChange>, now: Timestamp) -> TopicStatements {
+    let Some(PreferenceChange::Choose(chosen)) = change else { return TopicStatements::new() };
+    let left = chosen.iter().filter(|(_, is_wanted)| !**is_wanted);
+    left.map(|(topic, _)| (topic.clone(), StatedFact::new(Subscription::Subscribed, now, BY_PAGE))).collect()
 }
 
 /// Returns the actions that record the subscriptions of the selected topics.
