@@ -172,7 +172,7 @@ impl CustomerPreferences {
         let mut is_blocked = known.has_withdrawn_consent;
         if is_erased {
             let of_other_id = self.subscriptions_of_other_id(target.address.as_ref(), known).await;
-            is_blocked |= of_other_id.is_none_or(|statements| statements.is_empty());
+            is_blocked |= of_other_id.unwrap_or_default().is_empty();
         }
         if let Some(address) = self.address(target, known) {
             is_blocked |= self.is_blocked(address).await;

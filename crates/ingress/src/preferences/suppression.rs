@@ -1,6 +1,6 @@
 //! Reads and writes the suppression list on behalf of the preference page.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use baton_api::internal_client::{AddressOwner, CustomerContactState};
@@ -17,11 +17,13 @@ use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Value};
 use baton_ports::preferences::{PreferenceChange, PreferencesError};
 use jiff::Timestamp;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::{CustomerPreferences, TopicStatements, source, unavailable};
+use crate::retries::retry_until;
 
-/// How long the page waits for the subscriptions that the link's address has under another id.
+/// How long the page waits for the subscriptions that the link's address has under another id. It outlasts
+/// an election.
 const OTHER_ID_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl CustomerPreferences {
@@ -50,8 +52,14 @@ impl CustomerPreferences {
         let address = self.address(target, known);
         let mut statements = known.subscriptions.clone();
         // Only a link proves the address. In an app, the customer may have typed another person's.
-        let of_other_id = self.subscriptions_of_other_id(target.address.as_ref(), known).await;
-        for (topic, theirs) in of_other_id.unwrap_or_else(|| assumed_subscriptions(change, self.clock.now())) {
+        let read = || self.subscriptions_of_other_id(target.address.as_ref(), known);
+        let of_other_id = if let Some(PreferenceChange::Choose(chosen)) = change {
+            let found = retry_until(Instant::now() + OTHER_ID_TIMEOUT, read).await;
+            found.unwrap_or_else(|_| assumed_subscriptions(chosen, self.clock.now()))
+        } else {
+            read().await.unwrap_or_default()
+        };
+        for (topic, theirs) in of_other_id {
             if theirs.value == Subscription::Subscribed && statements.get(&topic).is_none_or(|own| own.at < theirs.at) {
                 statements.insert(topic, theirs);
             }
@@ -107,28 +115,28 @@ impl CustomerPreferences {
     }
 
     /// Returns the statements of the customer who stands for an email address, if that is another one. The person may
-    /// have signed up under another id, and must be able to leave those topics too. Returns `None` if the lookup fails,
-    /// as it does while any shard is unavailable.
+    /// have signed up under another id, and must be able to leave those topics too. The lookup fails while any shard
+    /// is unavailable.
     pub(super) async fn subscriptions_of_other_id(
         &self,
         address: Option<&CanonicalAddress>,
         known: &CustomerContactState,
-    ) -> Option<TopicStatements> {
+    ) -> Result<TopicStatements, PreferencesError> {
         let email = address.filter(|address| address.kind == ChannelKind::Email);
         let Some(email) = email.and_then(|email| LookupAddress::new(AddressKind::Email, &email.text)) else {
-            return Some(TopicStatements::new());
+            return Ok(TopicStatements::new());
         };
         let is_other_id = |owner: &AddressOwner| {
             let is_mailbox = LookupAddress::new(AddressKind::Email, owner.id.as_str()).as_ref() == Some(&email);
             (is_mailbox || !owner.is_shared) && Some(&owner.id) != known.id.as_ref()
         };
         let read = async {
-            match self.calls.owner(&email).await.ok()?.filter(is_other_id) {
-                Some(other) => Some(self.calls.customer(&other.id, OTHER_ID_TIMEOUT).await.ok()?.subscriptions),
-                None => Some(TopicStatements::new()),
+            match self.calls.owner(&email).await?.filter(is_other_id) {
+                Some(other) => self.calls.customer(&other.id, OTHER_ID_TIMEOUT).await.map(|it| it.subscriptions),
+                None => Ok(TopicStatements::new()),
             }
         };
-        timeout(OTHER_ID_TIMEOUT, Box::pin(read)).await.ok().flatten()
+        timeout(OTHER_ID_TIMEOUT, Box::pin(read)).await.map_err(unavailable)?.map_err(|error| unavailable(error.reason))
     }
 
     /// Whether the address has an entry that stops all marketing, and that no subscription lifts. The page works
@@ -234,8 +242,7 @@ impl CustomerPreferences {
 }
 
 /// Returns a subscription to each topic that a selection leaves.
-fn assumed_subscriptions(change: Option<&PreferenceChange>, now: Timestamp) -> TopicStatements {
-    let Some(PreferenceChange::Choose(chosen)) = change else { return TopicStatements::new() };
+fn assumed_subscriptions(chosen: &BTreeMap<TopicId, bool>, now: Timestamp) -> TopicStatements {
     let left = chosen.iter().filter(|(_, is_wanted)| !**is_wanted);
     left.map(|(topic, _)| (topic.clone(), StatedFact::new(Subscription::Subscribed, now, BY_PAGE))).collect()
 }
