@@ -217,6 +217,20 @@ async fn an_import_skips_the_former_address_of_an_erased_customer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_imported_opt_out_of_an_erased_person_applies_without_their_address() {
+    let shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    shop.erase("ada").await;
+    let contacts =
+        ["ada", "ben"].map(|name| json!({"email": format!("{name}@example.org"), "opt_outs": ["unsubscribe"]}));
+    shop.call("Contact/Import", &json!({"contacts": contacts, "name": "list.csv", "by": "sam"})).await;
+    let list = shop.operator.run("suppression list").await;
+    assert!(list.contains("ben@example.org") && !list.contains("ada@"), "{list}");
+    shop.ingest([traits("crm-ada", &json!({"email": "ada@example.org"})), consent("crm-ada", "granted")]).await;
+    assert!(shop.trigger("crm-ada", "offer-email").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_with_new_ids_takes_an_erased_person_only_after_they_have_returned() {
     let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
     shop.ingest([traits("crm-ben", &json!({"plan": "pro"}))]).await;

@@ -142,16 +142,18 @@ impl SuppressionList {
         statements: Vec<SuppressionStatement>,
     ) -> Result<(), SuppressionError> {
         let hasher = self.hasher()?;
-        let mut changes: Vec<SuppressionChange> =
-            statements.into_iter().map(|statement| hasher.change(statement)).collect();
-        for change in &mut changes {
-            if let SuppressionChange::State { statement, .. } = change {
-                statement.address.text.clear();
-                statement.detail.clear();
-            }
-        }
-        self.write(changes).await.map(drop)
+        let changes = statements.into_iter().map(|statement| conceal(hasher.change(statement)));
+        self.write(changes.collect()).await.map(drop)
     }
+}
+
+/// Removes the readable address and the detail from a statement whose address has been hashed.
+pub(super) fn conceal(mut change: SuppressionChange) -> SuppressionChange {
+    if let SuppressionChange::State { statement, .. } = &mut change {
+        statement.address.text.clear();
+        statement.detail.clear();
+    }
+    change
 }
 
 /// Returns the change that adds a tombstone's opt-out to the list, without a readable address.

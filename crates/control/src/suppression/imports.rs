@@ -8,6 +8,7 @@ use baton_model::format::DataFormat;
 use baton_model::suppression::{ImportId, SuppressionAction, SuppressionStatement};
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, SuppressionEffect};
 
+use super::erasure::conceal;
 use super::{SuppressionError, SuppressionList};
 
 /// The number of addresses that one step of an undo reads. Bounded, because opt-outs wait for the step's batch.
@@ -36,7 +37,8 @@ pub struct UndoProgress {
 }
 
 impl SuppressionList {
-    /// Makes the statements of an import durable, unless this is a dry run, and returns the effect of each.
+    /// Makes the statements of an import durable, unless this is a dry run, and returns the effect of each. The
+    /// address of an erased person is not stored, because the file may be older than the erasure.
     pub async fn import(
         &self,
         statements: Vec<SuppressionStatement>,
@@ -47,11 +49,13 @@ impl SuppressionList {
             return Ok(Vec::new());
         }
         let import = ImportId::from_name(name);
-        let effects = self.forecast_import(statements.clone(), import).await?;
+        let (effects, erased) = self.forecast_import(statements.clone(), import).await?;
         if !dry_run {
             let hasher = self.hasher()?;
             let is_tracked = self.system.format() >= DataFormat::CONTACT_IMPORTS;
-            let changes = statements.into_iter().map(|statement| match hasher.change(statement) {
+            let changes = statements.into_iter().map(|statement| hasher.change(statement)).zip(erased);
+            let changes = changes.map(|(change, is_erased)| if is_erased { conceal(change) } else { change });
+            let changes = changes.map(|change| match change {
                 SuppressionChange::State { key, national, statement } if is_tracked => {
                     SuppressionChange::Import { key, national, statement, import: import.0 }
                 }
@@ -86,22 +90,28 @@ impl SuppressionList {
         Ok(undone)
     }
 
+    /// Returns the effect of each statement, and whether its address was erased and has not been stored since.
     async fn forecast_import(
         &self,
         statements: Vec<SuppressionStatement>,
         import: ImportId,
-    ) -> Result<Vec<ImportEffect>, SuppressionError> {
+    ) -> Result<(Vec<ImportEffect>, Vec<bool>), SuppressionError> {
         let now = self.clock.now();
         self.catch_up().await?;
         let forecast = self.read(move |records, hasher| {
             let mut copies = BTreeMap::new();
             let mut effects = Vec::new();
+            let mut erased = Vec::new();
             for statement in &statements {
                 let key = hasher.address(statement.address.kind, &statement.address.text);
-                let record = match copies.entry(key.0) {
+                let (is_erased, record) = match copies.entry(key.0) {
                     Entry::Occupied(copy) => copy.into_mut(),
-                    Entry::Vacant(vacant) => vacant.insert(rows::record(records, key)?.unwrap_or_default()),
+                    Entry::Vacant(vacant) => {
+                        let stored = rows::record(records, key)?.unwrap_or_default();
+                        vacant.insert((stored.is_erased && stored.address.is_none(), stored))
+                    }
                 };
+                erased.push(*is_erased);
                 let is_activated = record.import(statement, import, now);
                 effects.push(match &statement.action {
                     _ if is_activated => ImportEffect::Activated,
@@ -113,7 +123,7 @@ impl SuppressionList {
                     _ => ImportEffect::Unchanged,
                 });
             }
-            Ok(effects)
+            Ok((effects, erased))
         });
         forecast.await
     }
