@@ -180,6 +180,21 @@ async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_existing_id_that_takes_the_address_of_a_contact_counts_as_updated() {
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", "").await;
+    let import = async |id: &str| {
+        let contacts = [json!({"email": "ada@example.org", "customer_id": id})];
+        let request = json!({"contacts": contacts, "name": "list.csv", "by": "sam"});
+        shop.call("Contact/Import", &request).await["results"][0]["change"].take()
+    };
+    import("").await;
+    shop.ingest([event("7001", "Ordered", &json!({}))]).await;
+    assert_eq!(import("7001").await, "CONTACT_CHANGE_UPDATED");
+    shop.until_merged("ada@example.org", "7001").await;
+    assert_eq!(import("7001").await, "CONTACT_CHANGE_UNCHANGED");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_with_ids_is_compared_with_the_subscriber_whom_it_merges() {
     let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
     let import = async |name: &str, id: &str, traits: Value| {

@@ -66,6 +66,7 @@ impl ContactService {
         let (claimed, _) = self.update_everywhere(claims, request.clone(), deadline).await?;
         for (one, result) in absorbing.into_iter().zip(claimed) {
             one.subscriber.take_if(|_| result.change() != ContactChange::Created);
+            one.result = result;
         }
         let target = |one: &ContactMatch| match &one.subscriber {
             Some(id) => pb::Contact { customer_id: id.to_string(), matched_by_address: true, ..one.contact.clone() },
@@ -74,12 +75,13 @@ impl ContactService {
         let contacts = open.iter().map(|one| target(one)).collect();
         let (results, suppressed) = self.update_everywhere(contacts, request.clone(), deadline).await?;
         for (one, result) in open.into_iter().zip(results) {
+            let has_claimed = matches!(one.result.change(), ContactChange::Created | ContactChange::Updated);
             one.result = result;
             if one.subscriber.is_some() {
                 one.result.customer_id.clone_from(&one.contact.customer_id);
-                if one.result.change() == ContactChange::Unchanged {
-                    one.result.set_change(ContactChange::Updated);
-                }
+            }
+            if has_claimed && one.result.change() == ContactChange::Unchanged {
+                one.result.set_change(ContactChange::Updated);
             }
         }
         Ok(suppressed)
