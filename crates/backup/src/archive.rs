@@ -33,7 +33,7 @@ pub use self::round::{
 };
 pub use baton_storage::records::supplement::OptOutReplay;
 
-pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, note_merges, only_opt_outs, only_suppression_list};
+pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, only_opt_outs, only_suppression_list, visit_rows};
 use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";

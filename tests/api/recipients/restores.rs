@@ -17,6 +17,7 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
         shop.join(customer).await;
     }
     shop.ingest([traits("gus", &json!({"email": "gus@example.org"}))]).await;
+    shop.import_subscriber("hal@example.org", "hal").await;
     let supplement = format!("backup {backups} --supplement");
     assert!(shop.operator.try_run(&supplement).await.unwrap_err().contains("take one first"));
     shop.operator.run(&format!("backup {backups}")).await;
@@ -25,6 +26,7 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
     let undated = baton_wire::pb::v1::Event { historical: true, ..consent("ben", "granted") };
     shop.ingest([consent("ben", "denied"), undated, consent("gus", "granted")]).await;
     shop.operator.run("suppression add cleo@example.org --reason asked").await;
+    shop.operator.run("suppression undo list.csv --reason wrong").await;
     shop.call("Customer/Erase", &json!({"customer_id": "dan", "by": "sam", "reason": "asked"})).await;
     shop.call(
         "Customer/Merge",
@@ -41,7 +43,7 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
         shop.operator.release().await;
         shop.until_merged("eve", "finn").await;
         assert!(matches!(shop.client.ingest(vec![consent("dan", "granted")]).await[0], Answer::Rejected(_)));
-        for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("finn", 1), ("gus", 1)] {
+        for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("finn", 1), ("gus", 1), ("hal", 0)] {
             assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
         }
     }
@@ -52,19 +54,25 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
     let directory = tempfile::tempdir().unwrap();
     let backup = format!("backup {} -o json", directory.path().display());
     let mut shop = RecipientFixture::start("").await;
-    for customer in ["ada", "ben", "cleo", "dan", "finn", "gus"] {
+    for customer in ["ada", "ben", "cleo", "dan", "finn", "gus", "ida", "jon", "kim"] {
         shop.join(customer).await;
     }
     shop.ingest([traits("eve", &json!({"email": "eve@example.org"}))]).await;
-    let older: Value = shop.operator.run(&backup).await.parse().unwrap();
-    shop.ingest([consent("ada", "denied"), subscription("ben", "offers", "unsubscribed"), consent("eve", "granted")])
-        .await;
-    // One merge is in the newer backup, and the other only in its supplement.
+    shop.import_subscriber("hal@example.org", "hal").await;
     let merge = async |alias: &str, primary: &str| {
         shop.operator.run(&format!("customer merge {alias} {primary} --reason twice")).await;
         shop.until_merged(alias, primary).await;
     };
+    merge("jon", "kim").await;
+    // The older backup has this opt-out, so the later merge must not pass it on.
+    shop.ingest(["unsubscribed", "subscribed"].map(|status| subscription("ida", "offers", status))).await;
+    let older: Value = shop.operator.run(&backup).await.parse().unwrap();
+    shop.ingest([consent("ada", "denied"), subscription("ben", "offers", "unsubscribed"), consent("eve", "granted")])
+        .await;
+    shop.operator.run("suppression undo list.csv --reason wrong").await;
+    // Two merges are in the newer backup, and the third only in its supplement.
     merge("finn", "ben").await;
+    merge("ida", "dan").await;
     let newer: Value = shop.operator.run(&backup).await.parse().unwrap();
     merge("gus", "ada").await;
     shop.ingest([consent("cleo", "denied")]).await;
@@ -74,12 +82,14 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
     for shard_count in [3, 2] {
         shop.replace(shard_count).await;
         shop.operator.run("cluster kill-switch --everything --reason restored").await;
-        shop.operator.run(&restore).await;
+        let output = shop.operator.run(&restore).await;
+        assert!(output.contains("lacks 3 later merges") && output.contains("ada + gus, ben + finn"), "{output}");
         shop.operator.release().await;
-        for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("dan", 1), ("eve", 0), ("finn", 0), ("gus", 0)]
-        {
-            assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
+        let mut reached = Vec::new();
+        for customer in ["ada", "ben", "cleo", "dan", "eve", "finn", "gus", "hal", "ida"] {
+            reached.extend(shop.trigger(customer, "offer-email").await);
         }
+        assert_eq!(recipients(&reached), ["dan@example.org", "ida@example.org"]);
     }
 
     let files = std::fs::read_dir(newer["place"].as_str().unwrap()).unwrap().map(|entry| entry.unwrap());
@@ -95,10 +105,20 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
+    check_snapshot("--everything", "--channel email").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_stays_paused_when_the_switch_of_a_channel_ends() {
+    check_snapshot("--channel email", "--everything").await;
+}
+
+/// The copy has the operator's switch `own`, and the node then turns on `protective`.
+async fn check_snapshot(own: &str, protective: &str) {
     let archive = tempfile::tempdir().unwrap();
     let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
     shop.join("ada").await;
-    shop.operator.run("cluster kill-switch --everything --reason snapshot").await;
+    shop.operator.run(&format!("cluster kill-switch {own} --reason snapshot")).await;
     shop.operator.until_archived().await;
     let data = shop.cluster.node(1).home().join("data");
     let snapshot = data.with_extension("snapshot");
@@ -116,12 +136,12 @@ async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
 
     let is_paused = async || shop.operator.run("cluster kill-switch").await.contains("earlier copy").then_some(());
     eventually("the node pauses", is_paused).await;
-    shop.operator.run("cluster kill-switch --everything --off").await;
+    shop.operator.run(&format!("cluster kill-switch {own} --off")).await;
     shop.ingest([event("ada", "offer-email", &json!({"mark": "offer"}))]).await;
     shop.ingest([event("ada", "receipt-email", &json!({"mark": "receipt"}))]).await;
     eventually("the receipt", async || shop.received_so_far("receipt").pop()).await;
     assert!(shop.received_so_far("offer").is_empty());
-    shop.operator.run("cluster kill-switch --channel email --off").await;
+    shop.operator.run(&format!("cluster kill-switch {protective} --off")).await;
     eventually("the offer", async || shop.received_so_far("offer").pop()).await;
 }
 

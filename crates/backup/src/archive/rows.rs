@@ -6,7 +6,7 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
 use baton_storage::records::supplement::OptOutReplay;
 use baton_storage::records::suppression_list::backed_up_rows;
-use baton_storage::records::{LinkKey, take_link_key};
+use baton_storage::records::{LinkKey, ReadRowError, take_link_key};
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
 
@@ -48,9 +48,12 @@ pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
     to_pieces(from_pieces(pieces).try_filter(move |row| std::future::ready(range.contains(&row.key))).boxed_local())
 }
 
-/// Shows the merges in the pieces of a backup's shard to `replay`.
-pub async fn note_merges(pieces: PieceStream<'_>, replay: &mut OptOutReplay) -> Result<(), BackupError> {
-    from_pieces(pieces).try_for_each(|row| std::future::ready(replay.note_merges(&row).map_err(decode_error))).await
+/// Passes each row in the pieces of a backup's shard to `visit`.
+pub async fn visit_rows(
+    pieces: PieceStream<'_>,
+    mut visit: impl FnMut(&RowWrite) -> Result<(), ReadRowError>,
+) -> Result<(), BackupError> {
+    from_pieces(pieces).try_for_each(|row| std::future::ready(visit(&row).map_err(decode_error))).await
 }
 
 /// Reduces the pieces of a backup's shard to the rows that replay its opt-outs, as a supplement has them.

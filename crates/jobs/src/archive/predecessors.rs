@@ -65,7 +65,8 @@ impl Archiver {
     /// Pauses the channels, because `archive` has continued without this cluster. This one runs on a copy of the disks,
     /// so it would repeat messages, and lacks the opt-outs since the copy.
     ///
-    /// The switch for everything would not do: it is often on in a copy, and the operator expects to turn it off.
+    /// A switch is often on in a copy, and the operator expects to turn it off. So the switch for everything is used
+    /// only to cover a channel that has another switch.
     pub(super) async fn pause_sending(&self, archive: &str) -> Result<()> {
         let system = &self.customers.system;
         if system.format() < DataFormat::ARCHIVE_PREDECESSORS {
@@ -76,6 +77,10 @@ impl Archiver {
         let mut scopes: Vec<_> = channels.into_keys().map(KillSwitchScope::Channel).collect();
         // An operator's switch also stops transactional messages, and must not be replaced.
         let on = system.kill_switches(now);
+        if on.iter().any(|switch| scopes.contains(&switch.scope) && switch.hold.by.as_str() != SendingPause::BY_ARCHIVE)
+        {
+            scopes.push(KillSwitchScope::Everything);
+        }
         scopes.retain(|scope| on.iter().all(|switch| switch.scope != *scope));
         let by = AuditActor::component(SendingPause::BY_ARCHIVE);
         let reason = format!(

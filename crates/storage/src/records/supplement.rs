@@ -3,14 +3,16 @@
 //!
 //! The changes are expressed as stored events and merge requests, which a restored shard processes like any others.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod opt_out_replay;
+
+use std::collections::BTreeMap;
 
 use baton_customer::{
-    CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim,
+    CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim, UNDONE_IMPORT,
 };
 use baton_model::confirmation::SIGN_UP_ID_PREFIX;
 use baton_model::event::Event;
-use baton_model::text_id::{CustomerId, EventName, MessageId};
+use baton_model::text_id::{EventName, MessageId};
 use baton_model::value::EncodedFields;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -19,6 +21,8 @@ use jiff::Timestamp;
 use super::key::{self, RowKind};
 use super::layout::decode_row;
 use super::{BacklogEvent, ReadRowError, backlog, backlog_event_write, backlog_events, history, merges};
+
+pub use self::opt_out_replay::OptOutReplay;
 
 /// The names of the events that determine whether a customer may be contacted.
 const PERMISSION_EVENTS: [&str; 4] = ["Consent Changed", "Subscription Changed", "Device Removed", "Device Deleted"];
@@ -37,7 +41,7 @@ pub fn rows_for_customer(
     };
     if customer.needs_attention() {
         let waiting = backlog_events(records, id, backlog(records, id)?)?.into_iter();
-        events.extend(waiting.filter(|waiting| is_permission(&waiting.event.name, &waiting.event.message_id)));
+        events.extend(waiting.filter(is_stored_permission));
     }
     let mut rows: Vec<_> =
         (0..).zip(&events).map(|(number, event)| backlog_event_write(id, number, Some(event))).collect();
@@ -64,59 +68,6 @@ pub fn row_for_log_write(write: &RowWrite) -> Result<Option<RowWrite>, ReadRowEr
     Ok(Some(backlog_event_write(&customer, number, Some(&event))))
 }
 
-/// Replays the opt-outs that a backup has received since an older one.
-///
-/// The merges since then are not replayed, because restoring an older backup is the only way to undo one. Each opt-out
-/// goes to all the ids that they have joined instead.
-#[derive(Debug)]
-pub struct OptOutReplay {
-    since: Timestamp,
-    /// The ids that each id was merged with.
-    partners: BTreeMap<CustomerId, BTreeSet<CustomerId>>,
-}
-
-impl OptOutReplay {
-    /// Replays what has arrived from `since` on.
-    pub fn new(since: Timestamp) -> Self {
-        Self { since, partners: BTreeMap::new() }
-    }
-
-    /// Notes the merges in a row. It must see all rows of the backup before [`Self::rows_for`] sees one.
-    pub fn note_merges(&mut self, row: &RowWrite) -> Result<(), ReadRowError> {
-        let mut requests = merges::repairs_after_restore(std::slice::from_ref(row), self.since)?;
-        if let Some(value) = row.value.as_ref().filter(|_| RowKind::from_key(&row.key) == Some(RowKind::Request)) {
-            let malformed = |cause| ReadRowError::row("request", &row.key, cause);
-            requests.push(decode_row(super::cluster::VERSION, value).map_err(malformed)?);
-        }
-        for CrossCustomerRequest { customer, other, task } in requests {
-            if matches!(task, CrossCustomerTask::Merge(_) | CrossCustomerTask::Resume(_) | CrossCustomerTask::Seal(_)) {
-                self.partners.entry(customer.clone()).or_default().insert(other.clone());
-                self.partners.entry(other).or_default().insert(customer);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the rows that replay the opt-out in a row, if it has one.
-    pub fn rows_for(&self, row: &RowWrite) -> Result<Vec<RowWrite>, ReadRowError> {
-        let is_wanted = |(_, BacklogEvent { received_at, event }): &(u64, BacklogEvent)| {
-            *received_at >= self.since
-                && PERMISSION_EVENTS.contains(&event.name.as_str())
-                && is_opt_out(&event.properties)
-        };
-        let Some((number, event)) = permission_event_in(row)?.filter(is_wanted) else { return Ok(Vec::new()) };
-        let (customer, _) = key::customer_of(&row.key)?;
-        let mut ids = BTreeSet::new();
-        let mut open = vec![&customer];
-        while let Some(id) = open.pop() {
-            if ids.insert(id) {
-                open.extend(self.partners.get(id).into_iter().flatten());
-            }
-        }
-        Ok(ids.into_iter().map(|id| backlog_event_write(id, number, Some(&event))).collect())
-    }
-}
-
 /// Numbers the stored events among `rows` so that they follow those that their customers already have.
 pub fn renumber_events(records: &dyn Records, mut rows: Vec<RowWrite>) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut next = BTreeMap::new();
@@ -136,7 +87,7 @@ fn permission_event_in(RowWrite { key, value }: &RowWrite) -> Result<Option<(u64
     if RowKind::from_key(key) == Some(RowKind::Backlog) {
         let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
         let number = key.last_chunk().map_or(0, |number| u64::from_be_bytes(*number));
-        return Ok(is_permission(&waiting.event.name, &waiting.event.message_id).then_some((number, waiting)));
+        return Ok(is_stored_permission(&waiting).then_some((number, waiting)));
     }
     let Some((_, key::CustomerPart::Input(number))) = key::customer_row(key) else { return Ok(None) };
     // Offset the number, so that it cannot collide with those of events that were already in the backlog.
@@ -164,13 +115,21 @@ fn applied_permission_events(
     Ok(events)
 }
 
-/// Whether an event is a permission event, or gives a subscriber the address or the name from the sign-up form.
-fn is_permission(name: &EventName, id: &MessageId) -> bool {
-    PERMISSION_EVENTS.contains(&name.as_str())
-        || (name.as_str() == "identify" && id.as_str().starts_with(SIGN_UP_ID_PREFIX))
+fn is_stored_permission(BacklogEvent { event, .. }: &BacklogEvent) -> bool {
+    is_permission(&event.name, &event.context) || is_sign_up_details(&event.name, &event.message_id)
 }
 
-/// Whether a permission event takes a permission away. Those about devices have no status.
+/// Whether an event changes a permission. The undoing of an import removes the consent that the import gave.
+fn is_permission(name: &EventName, context: &EncodedFields) -> bool {
+    PERMISSION_EVENTS.contains(&name.as_str()) || (name.as_str() == "identify" && context.text(UNDONE_IMPORT).is_some())
+}
+
+/// Whether an event gives a subscriber the address or the name from the sign-up form.
+fn is_sign_up_details(name: &EventName, id: &MessageId) -> bool {
+    name.as_str() == "identify" && id.as_str().starts_with(SIGN_UP_ID_PREFIX)
+}
+
+/// Whether a permission event takes a permission away. Those about devices and imports have no status.
 fn is_opt_out(properties: &EncodedFields) -> bool {
     matches!(properties.text("status"), None | Some("denied" | "unsubscribed"))
 }
@@ -181,7 +140,8 @@ fn to_permission_event(input: HistoryRow) -> Option<BacklogEvent> {
     // therefore replayed only if they are opt-outs themselves.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
     let is_replayed = is_opt_out(&event.properties) || !is_undated_import;
-    (is_permission(&event.name, &event.message_id) && is_replayed).then(|| {
+    let is_wanted = is_permission(&event.name, &event.context) || is_sign_up_details(&event.name, &event.message_id);
+    (is_wanted && is_replayed).then(|| {
         let replayed = Event {
             message_id: event.message_id.clone(),
             former_message_id: None,

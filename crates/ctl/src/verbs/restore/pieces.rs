@@ -1,5 +1,6 @@
 //! Sends the pieces (chunks of rows) of a backup to the shards that need them.
 
+use baton_model::plural::counted;
 use baton_model::time::{CLOCK_SKEW_MAX, saturating_add};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
@@ -11,8 +12,11 @@ use tokio::sync::Mutex;
 
 use super::input::RestoreInput;
 use crate::{CliError, ClusterConnection};
-use baton_backup::archive::{OptOutReplay, note_merges, only_opt_outs};
+use baton_backup::archive::{OptOutReplay, only_opt_outs, visit_rows};
 use baton_backup::{BackupPart, PieceStream};
+
+/// How many undone merges a warning names, so that it fits on a screen.
+const NAMED_MERGES_MAX: usize = 100;
 
 /// Sends one backup to one cluster.
 pub(super) struct PieceSender<'a> {
@@ -50,15 +54,22 @@ impl<'a> PieceSender<'a> {
     /// adds a warning to the result.
     pub(super) async fn restore_newer_opt_outs(&self) -> Result<Vec<String>, CliError> {
         let shards = self.from.backup.manifest.parts.iter().filter(|part| part.shard.is_some());
-        let Some((newer, oldest)) = self.from.newer.as_ref().zip(shards.min_by_key(|part| part.at)) else {
+        let Some((newer, oldest)) = self.from.newer.as_ref().zip(shards.clone().min_by_key(|part| part.at)) else {
             return Ok(Vec::new());
         };
         let mut replay = OptOutReplay::new(saturating_add(oldest.at, -CLOCK_SKEW_MAX));
         for (_, pieces) in newer.shards() {
             // The second reading reports the same damage.
-            let _ = note_merges(pieces, &mut replay).await;
+            let _ = visit_rows(pieces, |row| replay.note_newer(row)).await;
         }
-        let mut warnings = Vec::new();
+        if replay.has_merges() {
+            for part in shards {
+                for pieces in [self.from.pieces(part), self.from.supplement_to(part)] {
+                    visit_rows(pieces, |row| replay.note_older(row)).await?;
+                }
+            }
+        }
+        let mut warnings = Vec::from_iter(warning_about_merges(&replay));
         for (origin, pieces) in newer.shards() {
             let request = admin::RestorePieceRequest {
                 shard: Some(origin.shard * self.shard_count / origin.shard_count),
@@ -164,4 +175,19 @@ impl<'a> PieceSender<'a> {
         let call = async |node: baton_client::Node, request| node.backups().restore_piece(request).await;
         Ok(self.connection.client().ask(request, call).await?)
     }
+}
+
+/// The suppression list knows addresses and not persons, so its entries cannot be given to the ids that are separated.
+fn warning_about_merges(replay: &OptOutReplay) -> Option<String> {
+    let undone = replay.undone_merges();
+    let named: Vec<_> = undone.iter().take(NAMED_MERGES_MAX).map(|[one, other]| format!("{one} + {other}")).collect();
+    let more = if undone.len() > named.len() { ", …" } else { "" };
+    (!undone.is_empty()).then(|| {
+        format!(
+            "the backup lacks {}, so an entry of the suppression list no longer applies to the person's other \
+             address. Repeat the correct ones with `baton customer merge`: {}{more}",
+            counted(undone.len(), "later merge"),
+            named.join(", ")
+        )
+    })
 }
