@@ -150,6 +150,22 @@ async fn every_entry_is_observed_and_only_a_material_edit_restarts_the_verdict()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn orders_and_costs_count_once_if_each_mailing_has_a_new_price() {
+    let offer = OFFER.replace("within: 3d", "within: 14d");
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{offer}")).await;
+    let mut recipients = 0.0;
+    for cost in 1..=3 {
+        shop.caller.apply(&offer.replace("cost: 2", &format!("cost: {cost}"))).await;
+        recipients = mailing(&shop, 2 * cost, Some(json!({"total": 40}))).await;
+    }
+    shop.advance_to(&day(25)).await;
+    let all = insight(&shop, "").await;
+    let caused = 20.0 * 3.0 * recipients;
+    assert!((all["caused_value"]["estimate"].as_f64().unwrap() - caused).abs() < 0.2 * caused, "{caused}: {all}");
+    assert!((all["measured_cost"].as_f64().unwrap() - (1.0 + 2.0 + 3.0) * recipients).abs() < 0.01, "{all}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn versions_that_are_too_small_for_a_verdict_count_in_the_caused_value() {
     let shop = StatsFixture::open(2, &format!("{REVENUE}{OFFER}")).await;
     for (cost, customers) in (1..).zip([0..200, 200..230, 230..260, 260..290]) {

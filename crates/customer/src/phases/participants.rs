@@ -143,19 +143,26 @@ pub(super) fn watch(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
         return;
     }
     let before = Arc::clone(&turn.state.enrolments);
-    for (index, participant) in before.experiments.participants.iter().enumerate() {
-        if let Some(next) = observe(turn, participant, signal) {
+    let all = &before.experiments.participants;
+    for (index, participant) in all.iter().enumerate() {
+        if let Some(next) = observe(turn, participant, all, signal) {
             experiments_mut(turn).participants[index] = next;
         }
     }
     forget_finished(turn);
 }
 
-fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<Participant> {
+fn observe(
+    turn: &mut Turn<'_>,
+    participant: &Participant,
+    all: &[Participant],
+    signal: GoalSignal<'_>,
+) -> Option<Participant> {
     let at = signal.occurred_at(turn);
     let is_in_first_window = at <= participant.until;
-    let continues = participant.continues(signal.definitions(turn), at);
-    if !(is_in_first_window || continues) || !signal.is_within(turn, participant.since, at.max(participant.until)) {
+    let has_joined = |participant: &Participant| signal.is_within(turn, participant.since, at.max(participant.until));
+    let continues = participant.continues(signal.definitions(turn), at, all.iter().filter(|other| has_joined(other)));
+    if !(is_in_first_window || continues) || !has_joined(participant) {
         return None;
     }
     let conversion_value = converts(turn, participant, signal)?.amount;
@@ -168,9 +175,8 @@ fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_
     }
     let Some(conversion_value) = conversion_value else { return Some(next) };
     let first = is_in_first_window.then_some((ObservationHorizon::FirstWindow, &mut next.value));
-    for (horizon, total) in
-        first.into_iter().chain(next.total.as_mut().map(|total| (ObservationHorizon::Continuous, total)))
-    {
+    let continuous = next.total.as_mut().filter(|_| continues).map(|total| (ObservationHorizon::Continuous, total));
+    for (horizon, total) in first.into_iter().chain(continuous) {
         if !signal.is_refund() {
             count(
                 horizon,
@@ -196,7 +202,14 @@ fn converts(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'
             return converts_in_trial(turn, id, trial, signal);
         }
     };
-    let running = participant.running_journey(signal.definitions(turn), signal.occurred_at(turn));
+    let definitions = signal.definitions(turn);
+    let at = signal.occurred_at(turn);
+    // An earlier design can be observed for a long time, during which other events must not load its version.
+    let present_goal = participant.recurring_holdout(definitions, at).and_then(|journey| journey.goal.as_ref());
+    if at > participant.until && present_goal.is_some_and(|goal| !goals::concerns(goal, signal)) {
+        return None;
+    }
+    let running = participant.running_journey(definitions, at);
     let journey = running.or_else(|| library.version(participant.version)?.journeys.get(id))?;
     participant.entries.iter().rev().find_map(|(key, context)| {
         let view = EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
@@ -258,7 +271,7 @@ fn reenter(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, design: u64) -> bool
     };
     let participant = &all[index];
     if entry.enrolment.is_some_and(|id| participant.enrolment != Some(id))
-        && participant.continues(&turn.current, turn.at)
+        && participant.continues(&turn.current, turn.at, all.iter())
     {
         turn.output.counted.extend(participant.facts(
             ObservationHorizon::FirstWindow,
@@ -324,16 +337,23 @@ fn forget_finished(turn: &mut Turn<'_>) {
     let library = turn.environment.library;
     let earliest = goals::earliest_end(turn);
     let enrolments = Arc::clone(&turn.state.enrolments);
+    let joined_before = |at: Timestamp| enrolments.experiments.participants.iter().filter(move |it| it.since < at);
     let is_needed = |participant: &Participant| {
+        let awaits_next_design = || {
+            participant.recurring_holdout(library.current(), earliest).is_some()
+                && participant.continues(library.current(), earliest, joined_before(earliest))
+        };
         let may_return =
             || participant.running_journey(library.current(), earliest).is_some_and(|journey| journey.allows_reentry());
         // A roll-out ends the observation, but the orders before it can still be refunded.
         let may_be_refunded = |order: &CountedOrder| {
-            earliest <= order.occurred_at
-                && library.version(order.version).is_some_and(|then| participant.continues(then, order.occurred_at))
+            let at = order.occurred_at;
+            earliest <= at
+                && library.version(order.version).is_some_and(|then| participant.continues(then, at, joined_before(at)))
         };
         earliest <= participant.until
             || (participant.kind != ParticipantKind::Enrolment && may_return())
+            || awaits_next_design()
             || enrolments.analytics.orders.iter().any(may_be_refunded)
     };
     if !enrolments.experiments.participants.iter().all(is_needed) {

@@ -88,16 +88,50 @@ impl Participant {
 
     /// The journey in `definitions`, if it tests this design, and could be entered less than a window before `at`.
     pub(crate) fn running_journey<'d>(&self, definitions: &'d Definitions, at: Timestamp) -> Option<&'d Arc<Journey>> {
-        let journey = definitions.journeys.get(self.owner.journey()?)?;
-        let entered = at.checked_sub(self.until.duration_since(self.since)).ok()?;
-        (journey.is_testing(self.cohort.design) && !journey.valid.has_ended(entered, &TimeZone::UTC)).then_some(journey)
+        self.open_journey(definitions, at).filter(|journey| journey.is_testing(self.cohort.design))
     }
 
-    /// Whether what happens at `at` belongs to the continuous observation, under these `definitions`.
-    pub(crate) fn continues(&self, definitions: &Definitions, at: Timestamp) -> bool {
-        self.total.is_some()
-            && (at <= self.until
-                || (self.kind != ParticipantKind::Enrolment && self.running_journey(definitions, at).is_some()))
+    /// The journey in `definitions`, if this is a side of its hold-out, which the customer can join again under any
+    /// design.
+    pub(crate) fn recurring_holdout<'d>(
+        &self,
+        definitions: &'d Definitions,
+        at: Timestamp,
+    ) -> Option<&'d Arc<Journey>> {
+        let journey = self.open_journey(definitions, at).filter(|_| self.is_continuous_side())?;
+        (journey.holdout.share > 0.0 && journey.has_event_goal() && journey.allows_reentry()).then_some(journey)
+    }
+
+    /// Whether what happens at `at` belongs to the continuous observation, under these `definitions`. `others` are the
+    /// customer's participants who had joined by then.
+    ///
+    /// Insights add up the designs of a hold-out, so each order and cost must belong to exactly one of them: the present
+    /// design if the customer has joined it, and otherwise the one that they joined last.
+    pub(crate) fn continues<'p>(
+        &self,
+        definitions: &Definitions,
+        at: Timestamp,
+        mut others: impl Iterator<Item = &'p Self>,
+    ) -> bool {
+        let is_running = |participant: &Self| participant.running_journey(definitions, at).is_some();
+        let precedence = |participant: &Self| (is_running(participant), participant.since, participant.version);
+        let replaces = |other: &Self| {
+            other.owner == self.owner && other.is_continuous_side() && precedence(other) > precedence(self)
+        };
+        let is_observed = at <= self.until
+            || (self.kind != ParticipantKind::Enrolment && is_running(self))
+            || self.recurring_holdout(definitions, at).is_some();
+        self.total.is_some() && is_observed && !(self.is_continuous_side() && others.any(replaces))
+    }
+
+    fn is_continuous_side(&self) -> bool {
+        self.kind == ParticipantKind::Side && self.total.is_some()
+    }
+
+    fn open_journey<'d>(&self, definitions: &'d Definitions, at: Timestamp) -> Option<&'d Arc<Journey>> {
+        let journey = definitions.journeys.get(self.owner.journey()?)?;
+        let entered = at.checked_sub(self.until.duration_since(self.since)).ok()?;
+        (!journey.valid.has_ended(entered, &TimeZone::UTC)).then_some(journey)
     }
 
     /// Returns the increments to statistics for something that happened at `at`: one for the arm, and one for each

@@ -11,6 +11,9 @@ use crate::experiment::{ArmTotals, ExperimentMetric, StratifiedExperiment, to_f6
 /// A cap may affect at most one in this many of the participants who have a total value.
 const CAPPED_ONE_IN: i64 = 20;
 
+/// Several designs are observed continuously if at least one in this many customers takes part in more than one.
+const REPEATED_ONE_IN: u64 = 20;
+
 /// The arms of each cohort.
 pub(super) struct Strata<'e> {
     arms: usize,
@@ -51,7 +54,7 @@ impl<'e> Strata<'e> {
     }
 
     /// Chooses continuous observation once some arm has a re-entry for every second participant, and most first windows
-    /// have ended.
+    /// have ended, or if first windows would count the same orders twice.
     pub(super) fn horizon(&self) -> ObservationHorizon {
         let returns_often = |arm: usize| {
             let sum = |horizon, statistic| {
@@ -61,7 +64,27 @@ impl<'e> Strata<'e> {
             2 * sum(ObservationHorizon::FirstWindow, ParticipantStat::Reentries) >= closed.max(1)
                 && 2 * closed > sum(ObservationHorizon::Continuous, ParticipantStat::Units)
         };
-        if (0..self.arms).any(returns_often) { ObservationHorizon::Continuous } else { ObservationHorizon::FirstWindow }
+        if (0..self.arms).any(returns_often) || self.has_repeated_customers() {
+            ObservationHorizon::Continuous
+        } else {
+            ObservationHorizon::FirstWindow
+        }
+    }
+
+    /// Whether these are several designs with continuous observations and common customers. The first windows of such
+    /// a customer can overlap, which their continuous observations never do.
+    fn has_repeated_customers(&self) -> bool {
+        let mut by_design = BTreeMap::<u64, u64>::new();
+        let mut returning = 0;
+        for (cohort, arms) in &self.cohorts {
+            let units: u64 =
+                arms.iter().map(|arm| arm.to_date.count(ObservationHorizon::Continuous, ParticipantStat::Units)).sum();
+            *by_design.entry(cohort.design).or_default() += units;
+            returning += if cohort.is_returning { units } else { 0 };
+        }
+        by_design.len() > 1
+            && by_design.values().all(|units| *units > 0)
+            && returning * REPEATED_ONE_IN >= by_design.values().sum()
     }
 
     pub(super) fn count(&self, horizon: ObservationHorizon, statistic: ParticipantStat) -> u64 {

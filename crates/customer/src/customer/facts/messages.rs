@@ -74,8 +74,9 @@ pub(super) fn count_changes(
             .filter(|_| previous.as_ref().and_then(|it| charged_at(it, before)).is_none())
         {
             let cost = charge(facts, dimensions, at, &send, parts(decision, &send), before, &mut charged);
-            for participant in after.enrolments.experiments.participants.iter().filter(|_| cost > Money::ZERO) {
-                charge_participant(facts, participant, &send, at, cost);
+            let participants = &after.enrolments.experiments.participants;
+            for participant in participants.iter().filter(|_| cost > Money::ZERO) {
+                charge_participant(facts, participant, participants, &send, at, cost);
             }
         }
         if let Some(reason) =
@@ -165,6 +166,7 @@ fn parts(decision: &Decision, send: &OutboundMessage) -> u32 {
 fn charge_participant(
     facts: &mut FactCollector<'_>,
     participant: &Participant,
+    all: &[Participant],
     send: &OutboundMessage,
     at: Timestamp,
     cost: Money,
@@ -186,7 +188,7 @@ fn charge_participant(
         return;
     }
     let is_in_window = at <= participant.until;
-    let continues = participant.continues(current, at);
+    let continues = participant.continues(current, at, all.iter().filter(|other| other.since <= send.decided_at));
     let amount = amount_of(cost).count;
     let mut count = |horizon, at, statistic, amount| {
         facts.all.extend(participant.facts(horizon, at, statistic, CounterValue::from_count(amount)));

@@ -188,6 +188,50 @@ fn a_refund_after_a_roll_out_corrects_a_continuous_observation() {
 }
 
 #[test]
+fn an_order_belongs_to_one_design_of_a_hold_out() {
+    let design = |hours: i64| {
+        documents(KEYED, REVENUE_GOAL, &format!("{{id: wait, delay: {{for: {hours}h}}}}"))
+            .replace("goal:", "holdout: {share: 0.5}, goal:")
+    };
+    // Each phase publishes a design, lets days pass, and then sends events.
+    for (phases, expected) in [
+        (&[(1, 0, "Looked"), (2, 1, "Looked, Bought a 100")][..], &[0, 100][..]),
+        (&[(1, 0, "Looked"), (2, 1, "Bought a 100, Looked, Bought b 10, Refunded a 30")], &[70, 10]),
+        (&[(1, 0, "Looked"), (2, 90, "Seen, Bought a 100, Looked, Bought b 10, Refunded a 30")], &[70, 10]),
+        (&[(1, 0, "Looked"), (2, 10, "Seen"), (3, 10, "Bought a 100, Looked, Bought b 10")], &[100, 10]),
+        (&[(1, 0, "Looked"), (2, 1, "Looked, Bought a 100"), (1, 1, "Looked, Bought b 10")], &[10, 100]),
+    ] {
+        let mut buyer = Buyer::new("ana", &design(1));
+        let mut totals = std::collections::BTreeMap::new();
+        for (number, days, events) in phases {
+            buyer.publish(&design(*number));
+            buyer.fixture.now += SignedDuration::from_hours(24 * days);
+            buyer.track(events);
+        }
+        for delta in &buyer.counted {
+            if let CounterKind::Participants(ObservationHorizon::Continuous, statistic) = delta.key.measure {
+                let is_total = matches!(statistic, ParticipantStat::Totals(_));
+                *totals.entry(delta.subject.version).or_default() += if is_total { delta.amount.value } else { 0.0 };
+            }
+        }
+        let expected: Vec<f64> = expected.iter().copied().map(f64::from).collect();
+        assert_eq!(totals.into_values().collect::<Vec<f64>>(), expected, "{phases:?}");
+    }
+}
+
+#[test]
+fn a_journey_that_keeps_changing_leaves_few_participants() {
+    let mut buyer = Buyer::new("ana", &waiting(KEYED));
+    for hours in 1..=10 {
+        let step = format!("{{id: wait, delay: {{for: {hours}h}}}}");
+        buyer.publish(&documents(KEYED, REVENUE_GOAL, &step).replace("goal:", "holdout: {share: 0.5}, goal:"));
+        buyer.fixture.now += SignedDuration::from_hours(24 * 40);
+        buyer.track("Looked");
+    }
+    assert_eq!(buyer.fixture.customer.sections().enrolments.experiments.participants.len(), 2);
+}
+
+#[test]
 fn a_merge_counts_each_order_once() {
     let own_value = "{event: Bought, value: event.properties.total, within: 7d}";
     for (goal, primary, secondary, afterwards, expected) in [
