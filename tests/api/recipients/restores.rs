@@ -104,6 +104,42 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_backup_gets_the_opt_outs_and_erasures_of_a_newer_archive() {
+    let archive = tempfile::tempdir().unwrap();
+    let elsewhere = tempfile::tempdir().unwrap();
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
+    let customers = ["ada", "ben", "cleo", "dan"];
+    for customer in customers {
+        shop.join(customer).await;
+    }
+    shop.operator.until_archived().await;
+    let old_archive = std::fs::read_dir(archive.path()).unwrap().next().unwrap().unwrap().path();
+    let mut restores = Vec::new();
+    for (location, option) in
+        [(&archive, String::new()), (&elsewhere, format!(" --erasures {}", old_archive.display()))]
+    {
+        let backup = shop.operator.run(&format!("backup {} -o json", location.path().display())).await;
+        restores.push(format!("restore {}{option}", backup.parse::<Value>().unwrap()["place"].as_str().unwrap()));
+    }
+    shop.ingest([consent("ada", "denied")]).await;
+    shop.operator.run("suppression add ben@example.org --reason asked").await;
+    shop.operator.run("customer erase cleo --reason asked").await;
+    shop.operator.until_archived().await;
+
+    for (shard_count, restore) in [3, 2].into_iter().zip(restores) {
+        shop.replace(shard_count).await;
+        shop.operator.run("cluster kill-switch --everything --reason restored").await;
+        let output = shop.operator.run(&restore).await;
+        assert!(output.contains(&format!("from the newer {}", old_archive.display())), "{output}");
+        shop.operator.release().await;
+        assert_eq!(shop.customer("cleo").await, None);
+        for (customer, offers) in [("ada", 0), ("ben", 0), ("dan", 1)] {
+            assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
     check_snapshot("--everything", "--channel email").await;
 }

@@ -21,6 +21,7 @@ use serde_json::json;
 use self::erasures::ErasureOptions;
 use self::input::RestoreInput;
 use self::keys::KeyOptions;
+use self::newer::NewerBackup;
 use self::pieces::PieceSender;
 use super::backup::{bar, check_complete, format_shards, settings};
 use super::by::by;
@@ -95,6 +96,9 @@ impl RestoreArgs {
         let mut erasures = self.erasures.read(backup, &self.identity, &server).await?;
         if let Some(contents) = &input.archive {
             erasures.add_archive(contents, input.source.archive.clone()).await?;
+        }
+        if let Some(NewerBackup { backup, archive: Some(contents), .. }) = &input.newer {
+            erasures.add_archive(contents, backup.location.address().to_string()).await?;
         }
         erasures.check_format(&target)?;
         erasures.warnings.extend(input.warnings.iter().cloned());

@@ -23,7 +23,7 @@ use crate::verbs::erasure;
 use crate::verbs::paging::Pages;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 use baton_backup::series;
-use baton_backup::{BackupManifest, CompleteBackup, S3Config, StoreAddress, StoreDirectory};
+use baton_backup::{ArchiveHead, BackupManifest, CompleteBackup, S3Config, StoreAddress, StoreDirectory};
 
 /// The most bytes of records in one request.
 const REQUEST_BYTES_MAX: usize = 2 << 20;
@@ -31,10 +31,10 @@ const REQUEST_BYTES_MAX: usize = 2 << 20;
 /// Where to find erasures besides the backups.
 #[derive(Debug, clap::Args)]
 pub(super) struct ErasureOptions {
-    /// File from `baton erasure export`, or a backup, with further erasures to repeat; may be repeated
+    /// File from `baton erasure export`, backup or archive with further erasures to repeat; may be repeated
     ///
-    /// The erasures in the same cluster's newest backup next to the restored one are always repeated. A newer
-    /// backup that you name also supplies the suppression list and the keys.
+    /// The erasures in the same cluster's newest backup or archive next to the restored backup are always repeated. A
+    /// newer backup or archive that you name also supplies the opt-outs and the keys.
     #[arg(long = "erasures", value_name = "FILE")]
     further: Vec<StoreAddress>,
     /// Continue if the erasures of a backup cannot be read; the customers that only it names then come back
@@ -47,7 +47,7 @@ pub(super) struct ErasureOptions {
 struct ErasureLine {
     id: String,
     erase_time: jiff::Timestamp,
-    /// `None` if it is from the restored archive itself.
+    /// `None` if it is from an archive that is known to be related.
     secret_id: Option<String>,
     record: String,
 }
@@ -77,7 +77,7 @@ impl ErasureOptions {
         for file in self.further.iter().filter_map(as_file) {
             erasures.add_file(file)?;
         }
-        for backup in self.named_backups(server).await? {
+        for backup in self.named_sources(server).await?.0 {
             erasures.add_backup(&backup, identity).await?;
         }
         let mut newer = Vec::new();
@@ -116,13 +116,24 @@ impl ErasureOptions {
         Ok(erasures)
     }
 
-    /// Returns the backups that the operator named.
-    pub(super) async fn named_backups(&self, server: &S3Config) -> Result<Vec<CompleteBackup>, CliError> {
+    /// Returns the backups and the archives that the operator named.
+    pub(super) async fn named_sources(
+        &self,
+        server: &S3Config,
+    ) -> Result<(Vec<CompleteBackup>, Vec<ArchiveHead>), CliError> {
         let mut backups = Vec::new();
+        let mut archives = Vec::new();
         for address in self.further.iter().filter(|address| as_file(address).is_none()) {
-            backups.push(series::newest(StoreDirectory::open(address, server).await?).await?);
+            let location = StoreDirectory::open(address, server).await?;
+            let found = ArchiveHead::all_in(&location).await?;
+            let has_backups =
+                location.manifest().await?.is_some() || !series::list_entries(&location).await?.is_empty();
+            if has_backups || found.is_empty() {
+                backups.push(series::newest(location).await?);
+            }
+            archives.extend(found);
         }
-        Ok(backups)
+        Ok((backups, archives))
     }
 }
 

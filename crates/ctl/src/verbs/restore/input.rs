@@ -22,9 +22,9 @@ pub(super) struct RestoreInput {
     /// The backup or, for an archive, the equivalent backup.
     pub backup: CompleteBackup,
     pub supplement: Option<CompleteBackup>,
-    /// A later backup of the same cluster or of its successor, whose opt-outs and keys apply.
+    /// A later backup or archive of the same cluster or of its successor, whose opt-outs and keys apply.
     pub newer: Option<NewerBackup>,
-    /// Describes the later backups that cannot be used.
+    /// Describes the later backups and archives that cannot be used.
     pub warnings: Vec<String>,
     pub archive: Option<ArchiveContents>,
     pub source: admin::RestoreSource,
@@ -61,9 +61,14 @@ impl RestoreArgs {
             source.unadopted_version = backup.manifest.definitions_version();
         }
         let mut warnings = Vec::new();
-        let successors = self.erasures.named_backups(server).await?;
-        let newer = NewerBackup::find(&backup, successors, &self.identity, server, target.format, &mut warnings).await;
+        let (backups, archives) = self.erasures.named_sources(server).await?;
+        let identity = &self.identity;
+        let newer = NewerBackup::find(&backup, backups, identity, server, target.format, &mut warnings).await;
         let supplement = backup.supplement().await?;
+        let newest = &newer.as_ref().map(|newer| &newer.backup).or(supplement.as_ref()).unwrap_or(&backup).manifest;
+        let archive =
+            NewerBackup::find_archive(&backup, newest, archives, identity, server, target.format, &mut warnings);
+        let newer = Box::pin(archive).await.or(newer);
         Ok(RestoreInput { backup, supplement, newer, warnings, archive: None, source, identities })
     }
 

@@ -1,20 +1,26 @@
-//! The backups that are newer than the restored one. An operator restores an older backup if the newest is damaged or
-//! has bad data, but the opt-outs and the revocations of keys since then must still apply.
+//! The backups and archives that are newer than the restored backup. An operator restores an older backup if the newest
+//! data is damaged or wrong, but the opt-outs and the revocations of keys since then must still apply.
 
 use std::cmp::Reverse;
 
-use baton_backup::archive::{link_key_in, only_suppression_list};
+use baton_backup::archive::{ArchiveContents, ClusterArchive, link_key_in, only_suppression_list};
 use baton_backup::series::{self, SeriesEntry};
-use baton_backup::{AgeIdentities, BackupPart, CompleteBackup, PieceStream, S3Config, StoreDirectory};
+use baton_backup::{
+    AgeIdentities, ArchiveHead, BackupManifest, BackupPart, CompleteBackup, PieceStream, S3Config, StoreDirectory,
+};
 use baton_wire::pb::admin::v1::PieceOrigin;
 use futures::stream::{self, StreamExt};
+use jiff::Timestamp;
 
 use crate::backup::IdentityArgs;
+use crate::verbs::backup::archive;
 use crate::{CliError, CliExit};
 
-/// A backup or a supplement whose documents and keys are intact.
+/// A backup, a supplement or an archive whose documents and keys are intact.
 pub(super) struct NewerBackup {
+    /// The backup or, for an archive, the equivalent backup.
     pub backup: CompleteBackup,
+    pub archive: Option<ArchiveContents>,
     /// If it is a supplement, the backup that it belongs to.
     base: Option<CompleteBackup>,
     identities: AgeIdentities,
@@ -49,7 +55,7 @@ impl NewerBackup {
                 continue;
             }
             if manifest.cluster != than.manifest.cluster
-                && let Err(failure) = check_related(than, &backup, identity).await
+                && let Err(failure) = check_related(than, &backup, None, identity).await
             {
                 skip(&failure.message);
                 continue;
@@ -66,6 +72,46 @@ impl NewerBackup {
         None
     }
 
+    /// Like [`Self::find`], for an archive that ends after `after`. It is next to the restored backup, or one of the
+    /// `successors`.
+    pub async fn find_archive(
+        than: &CompleteBackup,
+        after: &BackupManifest,
+        mut successors: Vec<ArchiveHead>,
+        identity: &IdentityArgs,
+        server: &S3Config,
+        format: u32,
+        warnings: &mut Vec<String>,
+    ) -> Option<Self> {
+        let mut skip = |cause: &str| {
+            warnings.push(format!("skipped erasures, opt-outs and revoked keys of a newer archive: {cause}"));
+        };
+        let after = after.time.or(after.parts.iter().map(|part| part.at).max());
+        let others = archives_next_to(than, server).await.inspect_err(|failure| skip(&failure.message));
+        for other in others.unwrap_or_default().into_iter().filter(|other| other.round.restorable_time > after) {
+            let address = other.archive.location.address();
+            if other.round.cluster == than.manifest.cluster {
+                successors.push(other);
+            } else if successors.iter().all(|named| named.round.archive != other.round.archive) {
+                skip(&format!("{address} is of another cluster: if that replaced this one, add --erasures {address}"));
+            }
+        }
+        successors.retain(|it| it.round.restorable_time > after);
+        successors.sort_by_key(|it| Reverse(it.round.restorable_time));
+        for ArchiveHead { archive, round } in successors {
+            if round.rows_format > format {
+                skip(&format!("{} needs data format {}", archive.location.address(), round.rows_format));
+                continue;
+            }
+            match Self::open_archive(archive, than, after, identity, &mut skip).await {
+                Ok(None) => {}
+                Ok(found) => return found,
+                Err(failure) => skip(&failure.message),
+            }
+        }
+        None
+    }
+
     pub fn suppression_list(&self) -> PieceStream<'_> {
         let pieces = |part| self.pieces(part);
         only_suppression_list(stream::iter(documents(&self.backup)).flat_map(pieces).boxed_local())
@@ -77,11 +123,17 @@ impl NewerBackup {
 
     /// Its shards, with those of the backup that it supplements. Their files are verified only while they are read.
     pub fn shards(&self) -> impl Iterator<Item = (PieceOrigin, PieceStream<'_>)> {
-        self.base.iter().chain([&self.backup]).flat_map(|CompleteBackup { location, manifest }| {
-            (0..).zip(manifest.shards()).map(|(position, id)| {
-                let files = manifest.parts.iter().filter(|part| part.shard == Some(id)).flat_map(BackupPart::files);
-                let origin = PieceOrigin { shard: position, shard_count: manifest.shard_count };
-                (origin, location.pieces(files.collect(), &self.identities))
+        self.base.iter().chain([&self.backup]).flat_map(move |CompleteBackup { location, manifest }| {
+            (0..).zip(manifest.shards()).map(move |(position, id)| {
+                let parts = manifest.parts.iter().filter(move |part| part.shard == Some(id));
+                let pieces = match &self.archive {
+                    Some(contents) => {
+                        let rows = stream::iter(parts).flat_map(|part| contents.pieces(part));
+                        rows.chain(contents.supplement_to(id)).boxed_local()
+                    }
+                    None => location.pieces(parts.flat_map(BackupPart::files).collect(), &self.identities),
+                };
+                (PieceOrigin { shard: position, shard_count: manifest.shard_count }, pieces)
             })
         })
     }
@@ -95,12 +147,42 @@ impl NewerBackup {
         for file in documents(&backup).chain(&backup.manifest.keys).flat_map(BackupPart::files) {
             backup.location.verify(&file, &|_| ()).await?;
         }
-        Ok(Self { backup, base, identities })
+        Ok(Self { backup, archive: None, base, identities })
+    }
+
+    /// Reads the archive as far as it is intact. Returns `None` if that is no later than `after`.
+    async fn open_archive(
+        archive: ClusterArchive,
+        than: &CompleteBackup,
+        after: Option<Timestamp>,
+        identity: &IdentityArgs,
+        skip: &mut impl FnMut(&str),
+    ) -> Result<Option<Self>, CliError> {
+        let location = archive.location.clone();
+        let inspection = archive::inspect(&archive, None).await?;
+        if inspection.plan.is_none() || !inspection.damage.is_empty() {
+            skip(&format!("{} is incomplete: {}", location.address(), archive::findings(&inspection).join("; ")));
+        }
+        let Some(plan) = inspection.plan.filter(|plan| Some(plan.restorable_time) > after) else { return Ok(None) };
+        let identities = identity.open(&location, plan.samples()).await?;
+        let contents = ArchiveContents::load(archive, plan, identities).await?;
+        let backup = CompleteBackup { location, manifest: contents.manifest()? };
+        // Unrelated clusters can be configured with the same id.
+        check_related(than, &backup, Some(&contents), identity).await?;
+        Ok(Some(Self { backup, archive: Some(contents), base: None, identities: AgeIdentities::default() }))
     }
 
     fn pieces(&self, part: &BackupPart) -> PieceStream<'_> {
-        self.backup.location.pieces(part.files(), &self.identities)
+        match &self.archive {
+            Some(contents) => contents.pieces(part),
+            None => self.backup.location.pieces(part.files(), &self.identities),
+        }
     }
+}
+
+async fn archives_next_to(backup: &CompleteBackup, server: &S3Config) -> Result<Vec<ArchiveHead>, CliError> {
+    let Some(parent) = series::parent(backup.location.address()) else { return Ok(Vec::new()) };
+    Ok(ArchiveHead::all_in(&StoreDirectory::open(&parent, server).await?).await?)
 }
 
 /// The backups next to this one that were taken after it, newest first.
@@ -122,13 +204,24 @@ pub(super) async fn newer_backups(
     Ok(series::list_entries(&location).await?.into_iter().filter_map(whole).take_while(is_newer).collect())
 }
 
-/// Fails unless one of the two clusters descends from the other, or both from a third.
-async fn check_related(one: &CompleteBackup, other: &CompleteBackup, identity: &IdentityArgs) -> Result<(), CliError> {
+/// Fails unless one of the two clusters descends from the other, or both from a third. `other` may stand for an
+/// `archive`.
+async fn check_related(
+    one: &CompleteBackup,
+    other: &CompleteBackup,
+    archive: Option<&ArchiveContents>,
+    identity: &IdentityArgs,
+) -> Result<(), CliError> {
     let mut keys = Vec::new();
-    for backup in [one, other] {
-        let identities = identity.open(&backup.location, backup.manifest.sample()).await?;
-        let files = documents(backup).flat_map(BackupPart::files).collect();
-        keys.push(link_key_in(backup.location.pieces(files, &identities)).await?);
+    for (backup, archive) in [(one, None), (other, archive)] {
+        let key = if let Some(contents) = archive {
+            link_key_in(stream::iter(documents(backup)).flat_map(|part| contents.pieces(part)).boxed_local()).await?
+        } else {
+            let identities = identity.open(&backup.location, backup.manifest.sample()).await?;
+            let files = documents(backup).flat_map(BackupPart::files).collect();
+            link_key_in(backup.location.pieces(files, &identities)).await?
+        };
+        keys.push(key);
     }
     if keys[0].is_some() && keys[0] == keys[1] {
         return Ok(());
