@@ -105,8 +105,8 @@ impl Participant {
     /// Whether what happens at `at` belongs to the continuous observation, under these `definitions`. `others` are the
     /// customer's participants who had joined by then.
     ///
-    /// Insights add up the designs of a hold-out, so each order and cost must belong to exactly one of them: the present
-    /// design if the customer has joined it, and otherwise the one that they joined last.
+    /// Insights add up the designs of a hold-out, so each order and cost must belong to exactly one of them: the
+    /// present design if the customer has joined it, and otherwise the one that they joined last.
     pub(crate) fn continues<'p>(
         &self,
         definitions: &Definitions,
