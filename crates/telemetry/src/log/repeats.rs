@@ -25,6 +25,9 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Fields that identify a line's subject. They are ignored when lines are compared.
 const SUBJECT_FIELDS: [&str; 8] = ["caller", "customer", "epoch", "group", "replica", "send", "shard", "term"];
 
+/// The field whose number matters when lines are compared, so that the failure of one node does not hide another's.
+const NODE_FIELD: &str = "node";
+
 /// Lets each warning and error through once a minute.
 #[derive(Default)]
 pub(super) struct RepeatFilter(Mutex<RepeatTracker>);
@@ -94,7 +97,7 @@ impl<S: Subscriber> Layer<S> for RepeatFilter {
 #[derive(Default)]
 struct EventText {
     line: String,
-    /// The line without digits and subject fields, for comparison.
+    /// The line without subject fields and without numbers other than the node's, for comparison.
     normalised: String,
 }
 
@@ -120,7 +123,9 @@ impl Visit for EventText {
         let text = if name == "message" { format!("{value:?}") } else { format!("{name}={value:?}") };
         // Writing to a `String` cannot fail.
         let _ = write!(self.line, "{text} ");
-        if !SUBJECT_FIELDS.contains(&name) {
+        if name == NODE_FIELD {
+            self.normalised.push_str(&text);
+        } else if !SUBJECT_FIELDS.contains(&name) {
             self.normalised.extend(text.chars().filter(|sign| !sign.is_ascii_digit()));
         }
     }

@@ -88,6 +88,16 @@ fn repeated_error_is_logged_once_for_all_subjects() {
 }
 
 #[test]
+fn a_warning_is_logged_once_for_each_node() {
+    let text = logged_by("info", LogFormat::Text, || {
+        for node in [2, 3, 2] {
+            tracing::warn!(node, "a node is unreachable");
+        }
+    });
+    assert!(text.lines().count() == 2 && text.contains("node=2") && text.contains("node=3"), "{text}");
+}
+
+#[test]
 fn json_lines_are_flat() {
     let text = logged("warn", LogFormat::Json);
     assert_eq!(text.lines().count(), 1, "{text}");
