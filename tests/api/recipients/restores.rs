@@ -137,6 +137,11 @@ async fn a_backup_gets_the_opt_outs_and_erasures_of_a_newer_archive() {
             assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
         }
     }
+
+    let successor = shop.operator.until_archived().await;
+    shop.replace(2).await;
+    let output = shop.operator.run(&format!("restore {successor} --erasures {}", old_archive.display())).await;
+    assert!(output.contains("did not use the erasures and opt-outs"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,7 +31,7 @@ const REQUEST_BYTES_MAX: usize = 2 << 20;
 /// Where to find erasures besides the backups.
 #[derive(Debug, clap::Args)]
 pub(super) struct ErasureOptions {
-    /// File from `baton erasure export`, backup or archive with further erasures to repeat; may be repeated
+    /// Backup, archive or file from `baton erasure export` with further erasures; may be repeated
     ///
     /// The erasures in the same cluster's newest backup or archive next to the restored backup are always repeated. A
     /// newer backup or archive that you name also supplies the opt-outs and the keys.

@@ -42,6 +42,13 @@ impl RestoreArgs {
             RestoreChoice::Backup(backup) => self.open_backup(*backup, server, target).await?,
             RestoreChoice::Archive(archive) => self.open_archive(archive, target).await?,
         };
+        let used = input.newer.as_ref().map_or(&input.backup, |newer| &newer.backup).location.address().to_string();
+        for named in self.erasures.named_sources(server).await?.1 {
+            let address = named.archive.location.address().to_string();
+            if address != used {
+                input.warnings.push(format!("did not use the erasures and opt-outs in {address}, but those in {used}"));
+            }
+        }
         input.source.rehearsal = self.rehearsal;
         input.source.restored_time = input.backup.manifest.time.map(instant::to_pb);
         Ok(input)
