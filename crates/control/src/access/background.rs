@@ -18,9 +18,6 @@ use super::NodeGatekeeper;
 use crate::membership::identity::NodeIdentity;
 use crate::system::SystemGroup;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_control::access::following";
-
 /// The pause between two iterations of each task.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -52,14 +49,14 @@ impl NodeGatekeeper {
         directory: PathBuf,
     ) {
         if !self.is_secured() {
-            tracing::warn!(target: LOG_TARGET,
+            tracing::warn!(
                 "this cluster is unsecured: any client that can reach it can read and change all data; run \
                  `baton cluster secure` to require TLS and API keys"
             );
             if system.watch_topology().wait_for(|topology| topology.keyring.is_secured).await.is_err() {
                 return;
             }
-            tracing::info!(target: LOG_TARGET, "this cluster is secured: calls require TLS and an API key");
+            tracing::info!("this cluster is secured: calls require TLS and an API key");
         }
         self.is_secured.store(true, Ordering::Relaxed);
         self.metrics.access.secured.set(1);
@@ -71,7 +68,7 @@ impl NodeGatekeeper {
             match spawn_blocking(move || secured.write(&directory)).await {
                 Ok(Ok(())) => identity.closed = true,
                 Ok(Err(error)) => {
-                    tracing::error!(target: LOG_TARGET, %error, "failed to record on disk that the cluster is secured");
+                    tracing::error!(%error, "failed to record on disk that the cluster is secured");
                 }
                 Err(_) => return,
             }

@@ -11,9 +11,6 @@ use tokio::time::sleep;
 
 use crate::system::SystemGroup;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_control::controller::places";
-
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -47,9 +44,9 @@ pub async fn record_changes(system: &SystemGroup, own: &AdvertisedConfig) {
             continue;
         }
         match system.update_topology(|update| update.configure_node(node, configured)).await {
-            Ok(()) => tracing::info!(target: LOG_TARGET, %node, "recorded a change to a node's configuration"),
+            Ok(()) => tracing::info!(%node, "recorded a change to a node's configuration"),
             Err(error) => {
-                tracing::debug!(target: LOG_TARGET, %error, "failed to record a node's configuration; will retry");
+                tracing::debug!(%error, "failed to record a node's configuration; will retry");
             }
         }
     }

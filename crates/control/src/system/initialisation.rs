@@ -21,9 +21,6 @@ use super::{GroupWriteError, SystemGroup, SystemReadError};
 use crate::membership::identity::InitSettings;
 use crate::system::update::link_key;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_control::system::founding";
-
 /// The id of the node that initialises the cluster.
 pub const FIRST_NODE: NodeId = NodeId(1);
 /// The id of the first node's replica of the system group.
@@ -44,7 +41,7 @@ impl SystemGroup {
     ) {
         while self.topology().cluster.is_none() {
             if let Err(error) = self.initialise(cluster, shard_count, &init, first.clone(), &settings).await {
-                tracing::debug!(target: LOG_TARGET, %error, "failed to write the initial cluster state; will retry");
+                tracing::debug!(%error, "failed to write the initial cluster state; will retry");
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }

@@ -17,9 +17,6 @@ use tokio::sync::watch;
 
 use crate::start_error::StartError;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_node::birth::waiting";
-
 /// Creates the access guard for this phase. A node with a certificate is already secured but has no keys, so its
 /// cluster is initialised over its Unix socket.
 pub(super) fn guard(config: &Config, certificates: Option<&Arc<NodeCertificates>>) -> Arc<NodeGatekeeper> {
@@ -43,7 +40,6 @@ pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) 
         guard.server_access(config),
     )?;
     tracing::info!(
-        target: LOG_TARGET,
         grpc = %config.node.grpc,
         "this node is not part of a cluster: waiting for `baton cluster init`"
     );

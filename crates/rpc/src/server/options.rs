@@ -12,9 +12,6 @@ use futures::StreamExt;
 
 use super::RpcServerError;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_rpc::server::entrance";
-
 /// The most connections on the peer port, where each node needs a few. At the limit, connections that were never
 /// authenticated are evicted.
 const PEER_CONNECTIONS_MAX: usize = 1_024;
@@ -50,7 +47,6 @@ impl ServerOptions {
                 let advice =
                     "a socket path is limited to 100 bytes: set storage.dir to a shorter path, such as a symbolic link";
                 tracing::warn!(
-                    target: LOG_TARGET,
                     path = %path.display(),
                     %error,
                     advice,

@@ -5,9 +5,6 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_rpc::server::drain";
-
 /// How long calls in flight may continue after shutdown starts, before they are aborted. It is longer than an ingest
 /// stream may take to acknowledge its events.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
@@ -51,8 +48,7 @@ impl GracefulShutdown {
         tokio::select! {
             served = serve => served,
             () = grace_period => {
-                tracing::warn!(target: LOG_TARGET,
-                    seconds = GRACE_PERIOD.as_secs(),
+                tracing::warn!(seconds = GRACE_PERIOD.as_secs(),
                     "aborting calls that did not finish before the shutdown timeout"
                 );
                 Ok(())

@@ -16,9 +16,6 @@ use crate::system::SystemGroup;
 use crate::system::audit::AuditedCall;
 use crate::system::reconcile::is_caught_up;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_control::system::placing::replacing";
-
 /// The actor in the audit log.
 const AUDIT_ACTOR: &str = "replacement";
 
@@ -42,8 +39,7 @@ impl SystemGroup {
                 done
             };
             if let Err(error) = self.update_topology(step).await {
-                tracing::debug!(target: LOG_TARGET,
-                    %error,
+                tracing::debug!(%error,
                     old = %old.node,
                     new = %new.node,
                     "failed to continue replacing a node; will retry"

@@ -13,9 +13,6 @@ use super::disk::{blocking, disk_guard};
 use super::operator_http::OperatorHttpServer;
 use crate::start_error::StartError;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_node::node::start::room";
-
 /// The space that must be free after the reserve has been released: one segment of the log.
 const FREE_MIN_BYTES: u64 = 64 << 20;
 
@@ -28,11 +25,7 @@ pub(super) async fn wait(config: &StorageConfig, web: &OperatorHttpServer) -> Re
     let mut has_waited = false;
     while let Some(free_bytes) = free_bytes_if_low(&guard, &config.dir).await? {
         if !has_waited {
-            tracing::error!(
-                target: LOG_TARGET,
-                free_bytes,
-                "the disk is full: this node will start once {FREE_MIN_BYTES} bytes are free"
-            );
+            tracing::error!(free_bytes, "the disk is full: this node will start once {FREE_MIN_BYTES} bytes are free");
         }
         has_waited = true;
         let detail =
@@ -41,7 +34,7 @@ pub(super) async fn wait(config: &StorageConfig, web: &OperatorHttpServer) -> Re
         tokio::time::sleep(CHECK_EVERY).await;
     }
     if has_waited {
-        tracing::info!(target: LOG_TARGET, "the disk has enough free space again: starting");
+        tracing::info!("the disk has enough free space again: starting");
         web.set_obstacle(None);
     }
     Ok(())

@@ -17,9 +17,6 @@ use tokio_util::task::AbortOnDropHandle;
 use super::StartContext;
 use crate::start_error::StartError;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_node::node::start::web";
-
 /// The server while the node starts. A start that fails drops it, which frees the port.
 pub(super) struct OperatorHttpServer {
     address: SocketAddr,
@@ -63,7 +60,7 @@ pub(super) fn run(server: HttpServer, jobs: &JobRunner) -> impl Future<Output = 
     let answering = server.run(Box::pin(jobs.stopped()));
     async move {
         if let Err(error) = answering.await {
-            tracing::error!(target: LOG_TARGET, %error, "the HTTP server stopped with an error");
+            tracing::error!(%error, "the HTTP server stopped with an error");
         }
     }
 }

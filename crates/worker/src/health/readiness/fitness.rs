@@ -18,9 +18,6 @@ use super::NodeReadiness;
 use crate::health::clock_agreement::POLL_EVERY;
 use crate::leadership::ShardLeadership;
 
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_worker::health::sickness";
-
 /// This node's earlier verdicts.
 pub(super) struct VerdictLog {
     began: Instant,
@@ -64,9 +61,9 @@ impl NodeReadiness {
         let before = std::mem::replace(&mut log.last_rank, verdict.rank);
         if let Some(impairment) = verdict.impairment.as_ref().filter(|_| before < Fitness::Degraded) {
             let trouble = describe(impairment, &leadership.system).detail;
-            tracing::error!(target: LOG_TARGET, trouble, "this node is unhealthy: transferring its leadership");
+            tracing::error!(trouble, "this node is unhealthy: transferring its leadership");
         } else if verdict.rank == Fitness::Fit && before != Fitness::Fit {
-            tracing::info!(target: LOG_TARGET, "this node can lead shards again");
+            tracing::info!("this node can lead shards again");
         }
         Some(verdict)
     }
