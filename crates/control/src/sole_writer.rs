@@ -33,6 +33,9 @@ pub enum GroupWriteError {
     /// The batch was rejected, because another leader has started an epoch.
     #[error("another node took over as leader of {0}")]
     Superseded(&'static str),
+    /// The cluster's data format has to be raised first.
+    #[error("the cluster is waiting for all of its nodes, so that it can upgrade its data format")]
+    OutdatedFormat,
     /// The batch may or may not be applied.
     #[error("{reason} (repeating the write is safe)")]
     OutcomeUnknown {

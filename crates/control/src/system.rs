@@ -156,6 +156,12 @@ impl SystemGroup {
         Some((number, term.since.elapsed()))
     }
 
+    /// Returns the Raft term if this node may do the controller's work: it leads, and the data format is not outdated.
+    pub fn controller_term(&self) -> Option<u64> {
+        let (term, _) = self.leader_term()?;
+        (!self.topology().is_outdated()).then_some(term)
+    }
+
     /// Returns the time since each peer last responded to this leader. For a peer that never has, counts from the start
     /// of the term or from its join, whichever is later. Empty on a follower.
     pub(crate) fn silence(&self, topology: &Topology) -> BTreeMap<NodeId, Duration> {
@@ -182,9 +188,15 @@ impl SystemGroup {
         self.clock.wall_now()
     }
 
-    /// Acquires the writer, if this node leads. On return, all earlier writes are applied on this node.
+    /// Acquires the writer, if this node leads and the data format is not [outdated](Topology::is_outdated). On return,
+    /// all earlier writes are applied on this node.
     pub async fn writer(&self) -> Result<GroupWriter<'_>, GroupWriteError> {
-        self.writer.lock().await
+        let writer = self.writer.lock().await?;
+        if self.topology().format() < Some(DataFormat::OLDEST) {
+            // The topology can lag behind the applied writes.
+            self.refresh().await.map_err(|error| GroupWriteError::OutcomeUnknown { reason: error.to_string() })?;
+        }
+        if self.topology().is_outdated() { Err(GroupWriteError::OutdatedFormat) } else { Ok(writer) }
     }
 
     /// Reads the local replica, which may be stale.

@@ -13,8 +13,11 @@ use std::fmt;
 pub struct DataFormat(pub u32);
 
 impl DataFormat {
-    /// The oldest format that this release can write.
-    pub const OLDEST: Self = Self(1);
+    /// The oldest format that this release can write. It reads every format, but uses a cluster with an older one only
+    /// after raising it.
+    pub const OLDEST: Self = Self(10);
+    /// The release that introduced [`Self::OLDEST`]. A rolling upgrade starts from it.
+    pub const OLDEST_RELEASE: &str = "0.4.0";
     /// The newest format that this release can read.
     pub const NEWEST: Self = Self(10);
     /// Snapshot rows are transferred compressed.

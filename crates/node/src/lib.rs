@@ -17,6 +17,7 @@ use std::sync::Arc;
 use baton_control::access::NodeGatekeeper;
 use baton_http::HttpAccess;
 
+pub use baton_worker::health::failure::FatalNodeError;
 pub use bootstrap::BootstrapMode;
 pub use node::RunningNode;
 pub use start_error::StartError;

@@ -191,8 +191,12 @@ impl LocalShards {
     }
 
     /// Stops the replicas that have left this node, and then starts those that are placed on it or moving to it. One
-    /// failure does not stop the others, and the first error is returned.
+    /// failure does not stop the others, and the first error is returned. No replica starts while the data format is
+    /// outdated.
     pub async fn match_topology(&self, topology: &Topology) -> Result<(), ReplicaError> {
+        if topology.is_outdated() {
+            return Ok(());
+        }
         let records = Arc::clone(&self.records);
         let mut all = Ok(());
         for rebuild in topology.rebuilds.values() {

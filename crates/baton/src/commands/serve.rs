@@ -7,7 +7,7 @@ use baton_config::LoadedConfig;
 use baton_control::membership::bootstrap::BootstrapError;
 use baton_ctl::{CliError, CliExit};
 use baton_delivery::providers::ProviderSetupError;
-use baton_node::{BootstrapMode, RunningNode, StartError};
+use baton_node::{BootstrapMode, FatalNodeError, RunningNode, StartError};
 use serde_json::{Value, json};
 
 use super::config::FIX_ADVICE;
@@ -52,8 +52,12 @@ impl ServeArgs {
             signalled = super::wait_for_stop_signal() => signalled?,
             failure = node.failed() => {
                 node.abandon().await;
-                let fix = fatal_error_advice(&failure.to_string());
-                let advice = format!("restart the node, as systemd and Kubernetes do; if it fails again, {fix}");
+                let advice = if let FatalNodeError::OutdatedPeer(_) = failure {
+                    "until then, start this node with the release that it ran before".to_owned()
+                } else {
+                    let fix = fatal_error_advice(&failure.to_string());
+                    format!("restart the node, as systemd and Kubernetes do; if it fails again, {fix}")
+                };
                 return Err(CliError::new(CliExit::Failed, format!("this node cannot continue: {failure}"), advice));
             }
         }

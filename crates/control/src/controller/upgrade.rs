@@ -1,9 +1,12 @@
 //! Upgrades the cluster's data format once every node supports a newer one.
 //!
-//! During a rolling upgrade, all nodes write the format that the old release reads. Raising the format is irreversible:
-//! nodes of the old release are refused afterwards. Set `cluster.format_max` to keep a rollback possible.
+//! During a rolling upgrade, all nodes write the cluster's current format. Raising it is irreversible, because nodes
+//! that do not support the new one are refused afterwards. Set `cluster.format_max` to keep a rollback possible.
+//!
+//! This release cannot write a format below [`DataFormat::OLDEST`]. A cluster with such a format
+//! [does nothing](Topology::is_outdated) until it is raised, and a node stops if a peer would prevent that.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +24,7 @@ use crate::system::topology::Topology;
 use crate::system::update::{TopologyUpdate, link_key};
 
 /// How often nodes are polled while this node supports a newer format than the cluster uses.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -36,14 +39,13 @@ pub async fn run(system: Arc<SystemGroup>, peers: PeerChannels, own: DataFormat)
 
         let topology = system.topology();
         let Some(current) = topology.format().filter(|current| *current < own) else { continue };
-        let Some(common) = common_format(&system, &peers, &topology, own).await.filter(|common| *common > current)
-        else {
-            continue;
-        };
+        let formats: Option<Vec<_>> = peer_formats(&system, &peers, &topology).await.into_values().collect();
+        let common = formats.and_then(|formats| formats.into_iter().chain([own]).min());
+        let Some(common) = common.filter(|common| *common > current) else { continue };
         let polled: BTreeSet<NodeId> = topology.nodes.keys().copied().collect();
         let raise = |update: &mut TopologyUpdate| {
             update.raise_format(common, &polled)?;
-            // Older formats have no key for signing links in messages, so the upgrade creates it.
+            // A cluster of the first four formats has no key for signing links in messages.
             update.ensure_link_key(link_key::generate());
             Ok(())
         };
@@ -79,17 +81,48 @@ pub fn check(system: &SystemGroup, own: DataFormat) -> Result<(), UnsupportedFor
     }
 }
 
-/// Returns the newest format that every node supports, or `None` if a node does not respond.
-async fn common_format(
+/// A peer supports none of the formats that this node can write.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error(
+    "node {node} supports only data formats up to {format}, but a rolling upgrade to this release starts from Baton \
+     {release} with format {oldest}. Either upgrade every node to {release} first, without `cluster.format_max`, or \
+     stop all nodes and then start them all with this release",
+    release = DataFormat::OLDEST_RELEASE,
+    oldest = DataFormat::OLDEST
+)]
+pub struct OutdatedPeerError {
+    node: NodeId,
+    format: DataFormat,
+}
+
+/// Waits until the cluster has a format that this node can write. Fails if a peer would keep it from getting one.
+pub async fn check_peers(system: &SystemGroup, peers: &PeerChannels) -> Result<(), OutdatedPeerError> {
+    loop {
+        let topology = system.topology();
+        // A node that has just joined does not know the format yet.
+        if topology.format() >= Some(DataFormat::OLDEST) {
+            return Ok(());
+        }
+        for (node, format) in peer_formats(system, peers, &topology).await {
+            if let Some(format) = format.filter(|format| *format < DataFormat::OLDEST) {
+                return Err(OutdatedPeerError { node, format });
+            }
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the newest format that each peer supports, or `None` for a peer that does not respond.
+async fn peer_formats(
     system: &SystemGroup,
     peers: &PeerChannels,
     topology: &Topology,
-    own: DataFormat,
-) -> Option<DataFormat> {
+) -> BTreeMap<NodeId, Option<DataFormat>> {
     let others = topology.nodes.values().filter(|node| node.node != system.node());
-    // The response to a clock request also carries the newest format that the node supports.
-    let polled = others
-        .map(async |node| Some(read_clock(peers, node.node, &node.peer_address, RESPONSE_TIMEOUT).await.ok()?.format));
-    let formats: Option<Vec<DataFormat>> = join_all(polled).await.into_iter().collect();
-    formats?.into_iter().chain([own]).min()
+    let polled = others.map(async |node| {
+        // The response to a clock request also carries the format.
+        let report = read_clock(peers, node.node, &node.peer_address, RESPONSE_TIMEOUT).await;
+        (node.node, report.ok().map(|report| report.format))
+    });
+    join_all(polled).await.into_iter().collect()
 }

@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{SuppressionError, SuppressionList};
 use crate::system::reconcile::{is_caught_up, raft_member};
+use crate::system::topology::Topology;
 
 /// The id of the list's group, which is higher than that of any shard.
 pub const LIST_GROUP: GroupId = GroupId(RaftGroup::SuppressionList.number());
@@ -36,11 +37,11 @@ const START_WAIT_MAX: Duration = Duration::from_secs(2);
 const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl SuppressionList {
-    /// Starts the local replica, if the group has been created and the replica is not running yet.
+    /// Starts the local replica, if the group may run and the replica is not running yet.
     pub async fn start(&self, groups: &RaftGroups, records: &Arc<ReplicaStore>) -> Result<(), CreateGroupError> {
         let topology = self.system.topology();
         let Some(ListGroup { initial_voters, first, .. }) =
-            topology.list_group.as_ref().filter(|_| self.group().is_none())
+            startable_group(&topology).filter(|_| self.group().is_none())
         else {
             return Ok(());
         };
@@ -62,9 +63,9 @@ impl SuppressionList {
         Ok(())
     }
 
-    /// Starts the replica as soon as the group is created, and reconciles the membership whenever this node leads.
+    /// Starts the replica as soon as the group may run, and reconciles the membership whenever this node leads.
     pub async fn run_group(self: Arc<Self>, groups: RaftGroups, records: Arc<ReplicaStore>) {
-        if self.system.watch_topology().wait_for(|topology| topology.list_group.is_some()).await.is_err() {
+        if self.system.watch_topology().wait_for(|topology| startable_group(topology).is_some()).await.is_err() {
             return;
         }
         while let Err(error) = self.start(&groups, &records).await {
@@ -155,6 +156,11 @@ impl SuppressionList {
         }
         Ok(())
     }
+}
+
+/// The group may run once it has been created, and the data format is not outdated.
+fn startable_group(topology: &Topology) -> Option<&ListGroup> {
+    topology.list_group.as_ref().filter(|_| !topology.is_outdated())
 }
 
 pub(super) fn leads(group: &GroupHandle) -> bool {

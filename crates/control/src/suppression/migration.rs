@@ -30,7 +30,6 @@ use baton_storage::records::{opt_out, opt_out_deletion, opt_outs};
 use tokio::time::sleep;
 
 use self::profiles::{LegacyCustomer, read_page};
-use super::group::leads;
 use super::{LedReplicas, SuppressionError, SuppressionList};
 use crate::definitions::DefinitionStore;
 
@@ -51,9 +50,8 @@ impl SuppressionList {
     pub async fn migrate_opt_outs(self: Arc<Self>) {
         loop {
             sleep(POLL_INTERVAL).await;
-            let Some(group) = self.system.topology().list_group.clone().filter(|_| leads(self.system.group())) else {
-                continue;
-            };
+            let is_controller = self.system.controller_term().is_some();
+            let Some(group) = self.system.topology().list_group.clone().filter(|_| is_controller) else { continue };
             let done = if group.lacks_opt_outs {
                 self.copy_opt_outs(group).await
             } else {

@@ -59,11 +59,11 @@ pub struct Topology {
     pub balancer: BalancerSettings,
     /// The switches with which operators pause sending.
     pub kill_switches: KillSwitches,
-    /// The key that signs links in messages. `None` below data format 5.
+    /// The key that signs links in messages. It is created with the cluster, or else when its format is raised.
     pub link_key: Option<LinkKey>,
     /// The API keys, and whether they are required.
     pub keyring: Keyring,
-    /// The Raft group of the suppression list. `None` below data format 8.
+    /// The Raft group of the suppression list. It is created after the shards.
     pub list_group: Option<ListGroup>,
     /// The record of the cluster's restore, if it was restored under data format 8 or later.
     pub restoration: Option<RestoreState>,
@@ -96,6 +96,12 @@ impl Topology {
     /// Returns the cluster's data format, or `None` until the cluster is initialised.
     pub fn format(&self) -> Option<DataFormat> {
         self.cluster.as_ref().map(|cluster| DataFormat(cluster.format))
+    }
+
+    /// Whether the cluster's data format is older than any that this release can write. Until the format is raised,
+    /// only the system group runs, and it accepts no other write.
+    pub fn is_outdated(&self) -> bool {
+        self.format().is_some_and(|format| format < DataFormat::OLDEST)
     }
 
     /// Returns the unfinished catch-up after a restore, during which shards store events and send nothing.

@@ -38,10 +38,10 @@ use baton_storage::records::{
 use jiff::Timestamp;
 
 use self::requests::MoveRequest;
-use super::SystemGroup;
 use super::audit::{AuditedCall, changes};
 use super::replicas::replica_location;
 use super::topology::Topology;
+use super::{GroupWriteError, SystemGroup};
 
 /// The most ended operations that stay listed. Older ones are deleted.
 const ENDED_OPERATIONS_MAX: usize = 500;
@@ -54,7 +54,7 @@ impl SystemGroup {
         decide: impl FnOnce(&mut TopologyUpdate) -> Result<T, ClusterError> + Send,
     ) -> Result<T, ClusterError> {
         let unavailable = |reason: String| ClusterError::Unavailable { reason };
-        let mut writer = self.writer().await.map_err(|error| unavailable(error.to_string()))?;
+        let mut writer = self.writer.lock().await.map_err(|error| unavailable(error.to_string()))?;
         let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
         let newest = self.audit_entries(None, 1).await.map_err(|error| unavailable(error.to_string()))?;
         let last_audit_number = newest.first().map_or(0, |entry| entry.number);
@@ -63,6 +63,10 @@ impl SystemGroup {
         let mut update =
             TopologyUpdate { topology, observed, writes: Vec::new(), at, last_audit_number, audit_entry: None };
         let result = decide(&mut update);
+        // Checked afterwards, because one update must pass: the one that raises the format.
+        if update.topology.is_outdated() {
+            return Err(unavailable(GroupWriteError::OutdatedFormat.to_string()));
+        }
         if result.is_err() {
             update.discard_writes();
         }

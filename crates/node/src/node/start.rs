@@ -89,6 +89,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     // The job `fitness` allows leading once it has judged this node.
     raft.groups.allow_leading(false);
     let system = system_group::open(&context, &disk, &raft).await?;
+    let outdated_peer = system_group::watch_peer_formats(&context, &system);
     let peer_watch = Arc::clone(system.peers());
     let clocks = context.clocks.start_monitor(&system, &context.jobs);
     context.clocks.follow_test_clock(&system, &context.jobs);
@@ -122,7 +123,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     let public = servers.public.map(tracing::field::display);
     tracing::info!(%cluster, %node, %grpc, %http, public, "the node is listening");
     let StartContext { metrics, jobs, config, .. } = context;
-    let failures = disk.fatal_error_sources(&raft.groups);
+    let failures = disk.fatal_error_sources(&raft.groups, outdated_peer);
     let readiness = disk.readiness;
     let RaftRuntime { threads, groups, .. } = raft;
     Ok(RunningNode {

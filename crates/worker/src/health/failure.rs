@@ -2,6 +2,7 @@
 //! so that its supervisor starts a new one, which can recover.
 
 use baton_consensus::group::failure::GroupFatalError;
+use baton_control::controller::upgrade::OutdatedPeerError;
 use baton_control::membership::incarnations::DiskConflictError;
 use baton_storage::engine::fail_stop::StoreFailedError;
 use baton_storage::log::error::LogFailedError;
@@ -22,6 +23,9 @@ pub enum FatalNodeError {
     /// This disk does not match what the other nodes remember of it.
     #[error(transparent)]
     Disk(#[from] DiskConflictError),
+    /// Another node is too old for a rolling upgrade.
+    #[error(transparent)]
+    OutdatedPeer(#[from] OutdatedPeerError),
 }
 
 /// The components that can report a fatal error.
@@ -37,6 +41,8 @@ pub struct FatalErrorSources {
     pub groups: watch::Receiver<Option<GroupFatalError>>,
     /// The comparison of this disk with the peers' records.
     pub disk: watch::Receiver<Option<DiskConflictError>>,
+    /// The comparison of this node's data formats with the peers'.
+    pub formats: watch::Receiver<Option<OutdatedPeerError>>,
 }
 
 impl FatalErrorSources {
@@ -48,6 +54,7 @@ impl FatalErrorSources {
             failed = wait_for_error(&mut self.system) => failed.into(),
             failed = wait_for_error(&mut self.customers) => failed.into(),
             failed = wait_for_error(&mut self.disk) => failed.into(),
+            failed = wait_for_error(&mut self.formats) => failed.into(),
             failed = wait_for_error(&mut self.groups) => failed.into(),
         }
     }

@@ -116,7 +116,7 @@ impl Job {
                 occasion: occasion(&state),
                 start: starter(move || run(Arc::clone(&state))),
             };
-            controller.leader_term().map(instance).into_iter().collect()
+            controller.controller_term().map(instance).into_iter().collect()
         });
         Self::new(name, JobScope::Controller, JobKind::Scheduled { system: Arc::clone(system), poll_every, instances })
     }
@@ -169,7 +169,7 @@ impl Job {
     /// Runs a continuous job only on the leader of the system group.
     pub fn on_controller(self, system: &Arc<SystemGroup>) -> Self {
         let system = Arc::clone(system);
-        self.while_leading(JobScope::Controller, move || system.leader_term().map(|(term, _)| term))
+        self.while_leading(JobScope::Controller, move || system.controller_term())
     }
 
     /// Names one of several continuous jobs that a job of that scope starts.

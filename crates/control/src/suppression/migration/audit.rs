@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use baton_model::audit::AuditChange;
-use baton_model::format::DataFormat;
 use baton_model::suppression::{CanonicalAddress, SUPPRESSIBLE_KINDS};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Fields;
@@ -16,11 +15,11 @@ use crate::suppression::audit::{REFERENCE_PREFIX, reference_to};
 use crate::suppression::{SuppressionError, SuppressionList};
 
 impl SuppressionList {
-    /// Rewrites the entries once, when this node leads the system group and no older node can add another.
+    /// Rewrites the entries once, when this node leads the system group .
     pub async fn migrate_audit_log(self: Arc<Self>) {
         loop {
             sleep(POLL_INTERVAL).await;
-            if self.system.format() >= DataFormat::PERSONAL_OPT_OUTS && self.system.leader_term().is_some() {
+            if self.system.controller_term().is_some() {
                 match self.rewrite_audit_log().await {
                     Ok(()) => return,
                     Err(error) => tracing::debug!(%error, "cannot remove addresses from the audit log yet"),

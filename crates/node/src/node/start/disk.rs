@@ -7,6 +7,7 @@ use std::time::Duration;
 use baton_config::{RecordEngine, StorageConfig};
 use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::state_machine::generations::ReplicaStore;
+use baton_control::controller::upgrade::OutdatedPeerError;
 use baton_control::membership::incarnations::{IncarnationConfig, IncarnationTracker};
 use baton_ports::clock::Clock;
 use baton_storage::engine::StorageEngine;
@@ -57,13 +58,18 @@ impl NodeStorage {
         Ok(Self { log, system, customers, readiness, incarnations, system_failed, customers_failed })
     }
 
-    pub(super) fn fatal_error_sources(&self, groups: &RaftGroups) -> FatalErrorSources {
+    pub(super) fn fatal_error_sources(
+        &self,
+        groups: &RaftGroups,
+        formats: watch::Receiver<Option<OutdatedPeerError>>,
+    ) -> FatalErrorSources {
         FatalErrorSources {
             log: self.log.failed(),
             system: self.system_failed.clone(),
             customers: self.customers_failed.clone(),
             groups: groups.failed(),
             disk: self.incarnations.failed(),
+            formats,
         }
     }
 }

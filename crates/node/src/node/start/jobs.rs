@@ -16,7 +16,7 @@ use baton_model::format::DataFormat;
 use baton_worker::adoption::adopt_documents;
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::health::watchdog::HealthWatchdog;
-use baton_worker::job_runner::Job;
+use baton_worker::job_runner::{Job, JobScope};
 use baton_worker::leadership::ShardLeadership;
 use baton_worker::scrub::Scrubber;
 use tokio::sync::mpsc::Receiver;
@@ -169,9 +169,15 @@ fn controller(api: &Arc<NodeApi>) -> Vec<Job> {
                 Box::pin(api.scrubber.clone().report(hold))
             })
         }),
-        Job::continuous("format-upgrade", api, |api| {
-            upgrade::run(api.system.clone(), api.peers.clone(), DataFormat(api.config.cluster.format_max))
-        }),
     ];
-    jobs.into_iter().map(|job| job.on_controller(&api.system)).collect()
+    jobs.into_iter().map(|job| job.on_controller(&api.system)).chain([format_upgrade(api)]).collect()
+}
+
+/// Unlike the controller's other jobs, this one also runs while the data format is outdated.
+fn format_upgrade(api: &Arc<NodeApi>) -> Job {
+    let system = Arc::clone(&api.system);
+    let job = Job::continuous("format-upgrade", api, |api| {
+        upgrade::run(api.system.clone(), api.peers.clone(), DataFormat(api.config.cluster.format_max))
+    });
+    job.while_leading(JobScope::Controller, move || system.leader_term().map(|(term, _)| term))
 }

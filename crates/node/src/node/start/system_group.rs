@@ -5,11 +5,13 @@ use std::sync::Arc;
 use baton_consensus::group::candidacy::LeaderEligibility;
 use baton_consensus::group::groups::{GroupSpec, ReplicaStartMode};
 use baton_consensus::state_machine::generations::GroupId;
-use baton_control::controller::upgrade;
+use baton_control::controller::upgrade::{self, OutdatedPeerError};
 use baton_control::system::SystemGroup;
 use baton_control::system::observing::LocalNode;
 use baton_control::system::reconcile::raft_member;
 use baton_model::format::DataFormat;
+use baton_worker::job_runner::Job;
+use tokio::sync::watch;
 
 use super::StartContext;
 use super::disk::NodeStorage;
@@ -52,4 +54,17 @@ pub(super) async fn open(
     upgrade::check(&system, DataFormat(context.config.cluster.format_max))?;
     context.guard.follow_topology(&system, &context.config);
     Ok(system)
+}
+
+/// Returns a watch that becomes `Some` if this node must stop, because another is too old for a rolling upgrade.
+pub(super) fn watch_peer_formats(
+    context: &StartContext,
+    system: &Arc<SystemGroup>,
+) -> watch::Receiver<Option<OutdatedPeerError>> {
+    let (found, outdated_peer) = watch::channel(None);
+    let state = (Arc::clone(system), context.peers(), found);
+    context.jobs.spawn(Job::continuous("peer-formats", &state, |(system, peers, found)| async move {
+        found.send_replace(upgrade::check_peers(&system, &peers).await.err());
+    }));
+    outdated_peer
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
-use baton_control::system::SystemGroup;
 use baton_control::system::topology::Topology;
+use baton_control::system::{GroupWriteError, SystemGroup};
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::plural::counted;
 use baton_placement::observed::{ObservedState, RaftGroup};
@@ -37,6 +37,9 @@ pub(super) fn obstacles(leadership: &ShardLeadership) -> Vec<ReadinessBlocker> {
                       start it with an empty `storage.dir`";
         return vec![ReadinessBlocker { reason: "removed", detail: detail.to_owned() }];
     }
+    if topology.is_outdated() {
+        return vec![outdated_format(&clocks.borrow().unreachable)];
+    }
     if topology.shards.is_empty() {
         let wanted = topology.cluster.as_ref().map_or(0, |cluster| cluster.nodes_wanted);
         let detail = format!("waiting for nodes {}/{wanted}", topology.nodes.len());
@@ -60,6 +63,17 @@ pub(super) fn obstacles(leadership: &ShardLeadership) -> Vec<ReadinessBlocker> {
     });
     let of_node = [replacing(system, &topology), copies_list, catching_up(system, &observed)];
     of_node.into_iter().flatten().chain(of_groups).collect()
+}
+
+fn outdated_format(unreachable: &BTreeSet<NodeId>) -> ReadinessBlocker {
+    let advice = unreachable.first().map(|node| {
+        format!(
+            ": start node {node}. If it is lost, start the other nodes with the release that they ran before, and \
+             remove it first"
+        )
+    });
+    let detail = format!("{}{}", GroupWriteError::OutdatedFormat, advice.unwrap_or_default());
+    ReadinessBlocker { reason: "data_format", detail }
 }
 
 /// A voter that lags would not keep a quorum alive, so a rolling restart must wait for it. A replica that is moving
