@@ -160,19 +160,4 @@ async fn customer_messages_are_paged_stably_newest_first() {
     }
     assert_eq!(messages.len(), 5);
     assert!(messages.iter().map(decided).rev().is_sorted_by(|one, other| one <= other), "{messages:?}");
-
-    // A token of the previous release continues after an id, in id order.
-    let first = messages.iter().min_by_key(|message| &message.id).unwrap();
-    request.page_token = token("ana", &format!("{} {} ana", first.shard.unwrap(), first.id));
-    request.page_size = 100;
-    let behind = list(&node, &request).await.messages;
-    assert!(behind.is_sorted_by_key(|message| message.id.clone()));
-    assert!(behind.iter().all(|message| message.id > first.id) && behind.len() >= 4, "{behind:?}");
-}
-
-/// Builds a page token of the previous release: the cursor in hex, then FNV-1a over the list and the cursor.
-fn token(customer: &str, cursor: &str) -> String {
-    let list = format!("messages {customer}\0\0\0\0{cursor}");
-    let sum = list.bytes().fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193));
-    format!("{}{sum:08x}", hex::encode(cursor))
 }

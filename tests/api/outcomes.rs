@@ -4,7 +4,7 @@ use baton_providers::sink::ScriptedResponse;
 use serde_json::{Value, json};
 use tests::curl::curl;
 
-use crate::harness::{FILE_SINK, NodeProcess, TestSinks, accepted, apply, eventually, track};
+use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, track};
 
 const DOCUMENTS: &str = "
 {kind: Channel, id: app, type: webhook, at_most_once: true}
@@ -127,14 +127,4 @@ async fn failed_messages_are_retried_once_with_the_published_template() {
     assert!(String::from_utf8_lossy(&body).contains("Your hat"));
     assert!(table(&node, "message list --state render_error").await.contains(&format!("retried as {sent}")));
     json(&node, "cluster check").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_failed_message_is_not_retried_before_all_nodes_are_upgraded() {
-    let launcher = ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(ToOwned::to_owned).to_vec();
-    let node = NodeProcess::start_in(NodeProcess::directory(), launcher, FILE_SINK).await;
-    apply(&node, &DOCUMENTS.replace("context.what", "customer.missing")).await;
-    let failed = order(&node, "ana", "render_error").await;
-    let (_, output) = run(&node, &format!("message retry ana {failed}")).await;
-    assert!(output.contains("does not support this feature: upgrade all nodes"), "{output}");
 }

@@ -213,14 +213,6 @@ async fn unavailable_source_returns_a_retryable_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_source_is_published_while_a_node_cannot_read_it() {
-    let shop = IngressFixture::start(1, "cluster.format_max = 5").await;
-    let refused =
-        shop.operator.try_run(&format!("apply -f {}/stripe.yaml", examples::EXAMPLES_DIRECTORY)).await.unwrap_err();
-    assert!(refused.contains("which nodes of an earlier release cannot read"), "{refused}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_retry_counts_once_although_the_entries_were_reordered() {
     let shop = IngressFixture::start(1, "").await;
     let key = [format!("authorization: Bearer {}", shop.key)];

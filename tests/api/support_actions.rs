@@ -209,17 +209,3 @@ async fn a_message_goes_out_again_as_it_was() {
     let why = run_json(&node, &["customer", "explain", "ana", "--message", &resent.id]).await.unwrap().to_string();
     assert!(why.contains("sent again by amira: it never came"), "{why}");
 }
-
-/// During an upgrade, other nodes could not read what is written.
-#[tokio::test(flavor = "multi_thread")]
-async fn actions_are_refused_until_all_nodes_support_them() {
-    let launcher = ["env", "BATON__CLUSTER__FORMAT_MAX=4"].map(ToOwned::to_owned).to_vec();
-    let node = NodeProcess::start_in(NodeProcess::directory(), launcher, crate::harness::FILE_SINK).await;
-    apply(&node, DOCUMENTS).await;
-    send_event(&node, "Order Completed", "a hat").await;
-    let sent = message(&node, "receipt", "accepted").await;
-    for args in [["message", "resend", "ana", &sent.id], ["journey", "end", "ana", "course"]] {
-        let refused = run_json(&node, &[&args[..], &["--reason", "a test"]].concat()).await.unwrap_err();
-        assert!(refused.contains("does not support this feature: upgrade all nodes"), "{refused}");
-    }
-}

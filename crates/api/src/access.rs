@@ -9,7 +9,6 @@ use std::sync::Arc;
 use baton_control::access::{generate_secret, generate_signing_secret};
 use baton_control::system::audit::AuditedCall;
 use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, WebOrigin};
-use baton_model::format::DataFormat;
 use baton_model::text_id::KeyName;
 use baton_model::time::{saturating_add, to_millis};
 use baton_rpc::audit_actor::AuditActor;
@@ -42,15 +41,6 @@ impl pb::access_service_server::AccessService for AccessService {
         let here = async |request: pb::CreateKeyRequest| {
             let (secret, hash) = generate_secret();
             let key = new_key(&request, hash, to_millis(self.keys.system.now()))?;
-            if key.roles.contains(&Role::Privacy) {
-                self.keys.system.check_format(DataFormat::ERASURES)?;
-            }
-            if key.roles.contains(&Role::Proposer) {
-                self.keys.system.check_format(DataFormat::ANALYTICS)?;
-            }
-            if key.roles.contains(&Role::Backup) {
-                self.keys.system.check_format(DataFormat::ARCHIVES)?;
-            }
             let call = AuditedCall::new("key create", by);
             Ok(issued_key_to_pb(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
         };

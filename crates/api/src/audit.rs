@@ -2,7 +2,6 @@
 
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::AuditedCall;
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::validate_reason;
@@ -18,7 +17,6 @@ pub(crate) async fn audit_support(
     reason: &str,
 ) -> Result<(), RpcError> {
     let reason = validate_reason(reason.to_owned())?;
-    system.check_format(DataFormat::SUPPORT_AUDIT)?;
     Ok(system.record_audit(call, customer.pseudonym().to_string(), reason).await?)
 }
 

@@ -15,7 +15,6 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::AuditedCall;
 use baton_jobs::archive::BASE_REQUEST;
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, Seq, ShardId, Slot};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -158,7 +157,6 @@ impl pb::backup_service_server::BackupService for BackupService {
         by: &AuditActor,
     ) -> Result<Response<pb::BeginRestoreResponse>, Status> {
         let here = async |request: pb::BeginRestoreRequest| {
-            self.system.check_format(DataFormat::ARCHIVES)?;
             let version = self.system.group().gate().definitions_version;
             if version > DefinitionsVersion(0) {
                 return Err(restore::already_published(version).into());
@@ -171,7 +169,7 @@ impl pb::backup_service_server::BackupService for BackupService {
                 archive: (!archive.is_empty()).then_some((archive, round)),
                 unadopted_version: DefinitionsVersion(unadopted_version),
                 is_rehearsal: rehearsal,
-                restored_time: restored_time.filter(|_| self.system.format() >= DataFormat::CONTINUED_JOURNEYS),
+                restored_time,
                 continued_journeys: Vec::new(),
             };
             self.system

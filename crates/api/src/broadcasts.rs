@@ -10,7 +10,6 @@ use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
 use baton_journey::document::DocumentKind;
 use baton_journey::journey::Journey;
-use baton_model::format::DataFormat;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_model::text_id::JourneyId;
@@ -146,7 +145,6 @@ impl BroadcastService {
         by: &AuditActor,
     ) -> Result<pb::Broadcast, RpcError> {
         let journey = self.find(&request.id).await?;
-        self.0.system.check_format(DataFormat::CAMPAIGNS)?;
         let known = self.0.journeys.broadcast(&journey).await;
         if known.state == progress::FINISHED {
             return Err(invalid_field(

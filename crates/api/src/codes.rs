@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use baton_control::system::audit::AuditedCall;
 use baton_model::codes::{CODES_MAX, parse_code};
-use baton_model::format::DataFormat;
 use baton_model::text_id::PoolId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -134,7 +133,6 @@ impl CodeService {
 
     fn pool_id(&self, workspace: u32, id: &str) -> Result<PoolId, RpcError> {
         check_workspace(workspace)?;
-        self.0.system.check_format(DataFormat::RECENT_ITEMS_AND_CODES)?;
         Ok(id.parse().map_err(|error| invalid_field("pool", error))?)
     }
 

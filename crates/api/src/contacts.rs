@@ -9,7 +9,6 @@ mod update;
 
 use baton_control::suppression::imports::ImportEffect;
 use baton_control::system::audit::AuditedCall;
-use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
@@ -85,7 +84,6 @@ impl ContactService {
         deadline: CallDeadline,
     ) -> Result<pb::ImportContactsResponse, RpcError> {
         check_workspace(request.workspace)?;
-        self.0.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         request.name = import_name(&request.name)?;
         let is_for_sms = use_sms_answers(&mut request, &self.0.definitions.newest().current().taxonomy);
         let consent = parse_consent(&request, self.0.definitions.newest().current())?;
@@ -93,22 +91,11 @@ impl ContactService {
             request.purposes = consent.purposes.iter().map(ToString::to_string).collect();
             request.topics = consent.topics.iter().map(ToString::to_string).collect();
         }
-        // Nodes of earlier releases would replace the tags, and refuse a contact without an email address.
-        let has_format_10 = self.0.system.format() >= DataFormat::SUBSCRIBERS;
-        if request.add_tags {
-            self.0.system.check_format(DataFormat::SUBSCRIBERS)?;
-        }
-        if request.contacts.iter().any(|contact| contact.create_only) {
-            self.0.system.check_format(DataFormat::CONTACT_EDITS)?;
-        }
 
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut matches = Vec::new();
         for (index, contact) in std::mem::take(&mut request.contacts).into_iter().enumerate() {
             match ParsedContact::parse(&contact, &self.0.list) {
-                Ok(_) if contact.email.is_empty() && !has_format_10 => {
-                    results[index] = skipped("a contact without an email address needs data format 10".to_owned());
-                }
                 Ok(parsed) => matches.push(ContactMatch {
                     index,
                     contact,

@@ -2,7 +2,6 @@
 //! sole writer.
 
 use baton_model::access::{AccessRequirement, Role};
-use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_ports::errors::{ClusterError, DefinitionsError};
 use baton_rpc::audit_actor::AuditActor;
@@ -36,7 +35,7 @@ pub(crate) struct DraftService(pub(crate) DefinitionService);
 #[baton_macros::grpc_service]
 impl pb::draft_service_server::DraftService for DraftService {
     async fn list(&self, request: Request<pb::ListDraftsRequest>) -> Result<Response<pb::ListDraftsResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |_| async {
             self.catch_up().await?;
             Ok(pb::ListDraftsResponse { drafts: self.all().await? })
@@ -45,7 +44,7 @@ impl pb::draft_service_server::DraftService for DraftService {
     }
 
     async fn get(&self, request: Request<pb::GetDraftRequest>) -> Result<Response<pb::Draft>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |pb::GetDraftRequest { name, .. }| async move {
             self.catch_up().await?;
             Ok(self.stored(&name).await?.ok_or(DefinitionsError::NotFound { kind: "Draft".to_owned(), id: name })?)
@@ -59,18 +58,13 @@ impl pb::draft_service_server::DraftService for DraftService {
         by: &AuditActor,
     ) -> Result<Response<pb::Draft>, Status> {
         request.get_mut().protect_others |= !AdmittedCall::allows(&request, AccessRequirement::OneOf(&[Role::Author]));
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request| self.save_here(request, by);
         self.0.forwarder.serve_on_system_leader(request, here, method!(DraftServiceClient::save)).await
     }
 }
 
 impl DraftService {
-    fn check_request(&self, workspace: u32) -> Result<(), RpcError> {
-        check_workspace(workspace)?;
-        Ok(self.0.system.check_format(DataFormat::DRAFTS)?)
-    }
-
     /// Waits until this node has applied all earlier writes. A newly elected leader may still lack the last save that
     /// its predecessor acknowledged.
     async fn catch_up(&self) -> Result<(), ClusterError> {

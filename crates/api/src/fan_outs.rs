@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use baton_model::customer_set::CustomerSet;
 use baton_model::event::{Event, EventKind, FAN_OUT};
-use baton_model::format::DataFormat;
 use baton_model::taxonomy::text_or_number;
 use baton_model::value::Value;
 use baton_rpc::forward::Forwarder;
@@ -36,13 +35,11 @@ pub(crate) struct FanOutService {
 #[baton_macros::grpc_service]
 impl pb::fan_out_service_server::FanOutService for FanOutService {
     async fn start(&self, request: Request<pb::StartFanOutRequest>) -> Result<Response<pb::FanOut>, Status> {
-        self.check_format()?;
         let here = |request| self.start_here(request);
         self.forwarder.serve_on_system_leader(request, here, method!(FanOutServiceClient::start)).await
     }
 
     async fn get(&self, request: Request<pb::FanOutRequest>) -> Result<Response<pb::FanOut>, Status> {
-        self.check_format()?;
         let here = |pb::FanOutRequest { id }| async move { self.store.update(&id, |_| {}).await };
         self.forwarder.serve_on_system_leader(request, here, method!(FanOutServiceClient::get)).await
     }
@@ -51,13 +48,11 @@ impl pb::fan_out_service_server::FanOutService for FanOutService {
         &self,
         request: Request<pb::ListFanOutsRequest>,
     ) -> Result<Response<pb::ListFanOutsResponse>, Status> {
-        self.check_format()?;
         let here = |_| async { Ok(pb::ListFanOutsResponse { fan_outs: self.store.list(LISTED_MAX).await? }) };
         self.forwarder.serve_on_system_leader(request, here, method!(FanOutServiceClient::list)).await
     }
 
     async fn cancel(&self, request: Request<pb::FanOutRequest>) -> Result<Response<pb::FanOut>, Status> {
-        self.check_format()?;
         let here = |pb::FanOutRequest { id }| async move {
             self.store.update(&id, |status| self.store.end(status, CANCELLED)).await
         };
@@ -66,10 +61,6 @@ impl pb::fan_out_service_server::FanOutService for FanOutService {
 }
 
 impl FanOutService {
-    fn check_format(&self) -> Result<(), RpcError> {
-        Ok(self.store.system.check_format(DataFormat::FAN_OUTS)?)
-    }
-
     async fn start_here(&self, request: pb::StartFanOutRequest) -> Result<pb::FanOut, RpcError> {
         let set = parse_customer_set(&request.list, &request.group_id)?;
         let event = parse_event(request.event, &set)?;

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use baton_control::system::audit::AuditedCall;
 use baton_journey::definitions::Definitions;
-use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_ports::errors::ClusterError;
 use baton_ports::public_paths::IMAGES;
@@ -121,7 +120,6 @@ impl ImageService {
 
     async fn all(&self, workspace: u32) -> Result<Vec<ImageRecord>, RpcError> {
         check_workspace(workspace)?;
-        self.0.system.check_format(DataFormat::BLOCKS)?;
         Ok(self.0.system.read(images::all).await.map_err(ClusterError::unavailable)?)
     }
 

@@ -9,7 +9,6 @@ use std::time::Duration;
 use baton_customer::CustomerCommand;
 use baton_model::access::{AccessRequirement, Role};
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage, InboxPosition};
 use baton_model::redaction::SignedLinks;
@@ -93,11 +92,8 @@ impl pb::inbox_service_server::InboxService for InboxService {
                     invalid_field("lifetime_seconds", format!("must be at most {}", LIFETIME_MAX.as_secs())).into()
                 );
             }
-            if preferences {
-                self.customers.system.check_format(DataFormat::APP_PREFERENCES)?;
-                if !may_ingest {
-                    return Err(invalid_field("preferences", "needs an API key that also has the role `ingest`").into());
-                }
+            if preferences && !may_ingest {
+                return Err(invalid_field("preferences", "needs an API key that also has the role `ingest`").into());
             }
             let issuer = pass.as_deref().and_then(AdmittedCall::secret);
             let (inbox_key, end) = self.keys.issue(&parse_customer_id(&customer_id)?, lifetime, issuer, preferences)?;
@@ -163,7 +159,7 @@ impl InboxService {
         list.catch_up().await.map_err(|_| InboxError::Unavailable)?;
         let erasure = list.read(move |records, hasher| rebuilds::tombstone_copy(records, hasher.erasure_id(&customer)));
         let erasure = erasure.await.map_err(|_| InboxError::Unavailable)?;
-        if erasure.is_some_and(|tombstone| Some(tombstone.erased_at) > grant.issued_at) {
+        if erasure.is_some_and(|tombstone| tombstone.erased_at > grant.issued_at) {
             return Err(InboxError::Key("this key is no longer valid: create a new one".to_owned()));
         }
         Ok(grant.customer)
@@ -194,12 +190,8 @@ impl InboxService {
     }
 
     /// A key from before an erasure does not open the inbox of a customer who has the same id afterwards.
-    async fn is_erased_since(&self, customer: &CustomerId, issued_at: Option<Timestamp>) -> Result<bool, QueryError> {
-        let Some((issued_at, id)) =
-            issued_at.zip(self.events.list.hasher().ok().map(|hasher| hasher.erasure_id(customer)))
-        else {
-            return Ok(false);
-        };
+    async fn is_erased_since(&self, customer: &CustomerId, issued_at: Timestamp) -> Result<bool, QueryError> {
+        let Ok(id) = self.events.list.hasher().map(|hasher| hasher.erasure_id(customer)) else { return Ok(false) };
         let tombstone =
             self.customers.served_for(customer)?.read_applied(move |records| erasures::tombstone(records, id)).await?;
         Ok(tombstone.is_some_and(|tombstone| tombstone.erased_at > issued_at))

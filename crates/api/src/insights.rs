@@ -8,7 +8,6 @@ mod period;
 mod segment_history;
 mod trials;
 
-use baton_model::format::DataFormat;
 use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::request::check_workspace;
 use baton_rpc::server::admitted_call::AdmittedCall;
@@ -75,10 +74,9 @@ impl pb::insight_service_server::InsightService for InsightService {
 }
 
 impl InsightService {
-    /// Checks the workspace and the data format, and returns the call's deadline.
+    /// Checks the workspace, and returns the call's deadline.
     fn check_request(&self, metadata: &MetadataMap, workspace: u32) -> Result<CallDeadline, RpcError> {
         check_workspace(workspace)?;
-        self.0.system.check_format(DataFormat::ANALYTICS)?;
         self.0.forwarder.deadline_as_leader(metadata, SCAN_TIMEOUT_MAX)
     }
 }

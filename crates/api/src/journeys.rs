@@ -19,7 +19,6 @@ use baton_customer::{CommandResponse, CustomerCommand};
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::MessageLinks;
 use baton_model::access::{AccessError, Role};
-use baton_model::format::DataFormat;
 use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::QueryError;
@@ -127,7 +126,6 @@ impl JourneyService {
         let key = parse_optional_id("key", &key, CorrelationKey::new)?;
         let by = by.owner()?;
         let reason = validate_reason(reason)?;
-        self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;
         let is_in = known.sections().enrolments.live.values().any(|one| one.journey == journey);
         let library = self.definitions.newest();

@@ -31,8 +31,7 @@ impl ListLeaderForwarder {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let leader = self.list.leader();
-            // Without a list, `here` names the data format that the call needs.
-            if leader == Some(self.forwarder.routing.local_node().node) || !self.list.exists() {
+            if leader == Some(self.forwarder.routing.local_node().node) {
                 return deadline.run(Box::pin(here(request.into_inner()))).await?;
             }
             let node = self

@@ -27,7 +27,6 @@ use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_model::access::{AccessRequirement, Role};
 use baton_model::attempt_summary::AttemptSummary;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
@@ -168,7 +167,7 @@ impl pb::message_service_server::MessageService for MessageService {
     ) -> Result<Response<pb::RetryMessageResponse>, Status> {
         let here = |request: pb::RetryMessageRequest, customer| async move {
             let send = parse_send_id(&request.message_id)?;
-            if !request.reason.is_empty() && self.system.format() >= DataFormat::SUPPORT_AUDIT {
+            if !request.reason.is_empty() {
                 self.customers.customer(&customer).await?;
                 audit_support(
                     &self.system,

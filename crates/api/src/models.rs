@@ -10,7 +10,6 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
 use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_jobs::models::{FitBackend, LearnedModel, ModelFitter};
-use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
@@ -33,7 +32,7 @@ pub(crate) struct ModelService {
 #[baton_macros::grpc_service]
 impl pb::model_service_server::ModelService for ModelService {
     async fn list(&self, request: Request<pb::ListModelsRequest>) -> Result<Response<pb::ListModelsResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |_, request: pb::ListModelsRequest| async move { self.list_here(&request.id).await };
         self.publisher
             .forwarder
@@ -42,7 +41,7 @@ impl pb::model_service_server::ModelService for ModelService {
     }
 
     async fn fit(&self, request: Request<pb::FitModelRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |deadline, request: pb::FitModelRequest| async move {
             self.models
                 .check_guardrails(deadline, &LearnedModel::find(self.store().newest().current(), &request.id)?)
@@ -59,7 +58,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::RestoreFitRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::FitModelResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |_, pb::RestoreFitRequest { id, number, .. }| async move {
             let library = self.store().newest();
             self.models.restore_fit(&LearnedModel::find(library.current(), &id)?, number, by.clone()).await
@@ -75,7 +74,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::CountEngagementRequest>,
     ) -> Result<Response<pb::EngagementCounts>, Status> {
         grpc_response(async {
-            self.check_request(request.get_ref().workspace)?;
+            check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count(
@@ -93,7 +92,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::CountSignalsRequest>,
     ) -> Result<Response<pb::SignalCounts>, Status> {
         grpc_response(async {
-            self.check_request(request.get_ref().workspace)?;
+            check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count_patterns(
@@ -111,7 +110,7 @@ impl pb::model_service_server::ModelService for ModelService {
         request: Request<pb::SampleBasketsRequest>,
     ) -> Result<Response<pb::Baskets>, Status> {
         grpc_response(async {
-            self.check_request(request.get_ref().workspace)?;
+            check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .sample(
@@ -128,7 +127,7 @@ impl pb::model_service_server::ModelService for ModelService {
         &self,
         request: Request<pb::RecommendRequest>,
     ) -> Result<Response<pb::RecommendResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         if request.get_ref().customer_id.is_empty() || !request.get_ref().item_ids.is_empty() {
             return grpc_response(self.recommend_here(request.into_inner(), None)).await;
         }
@@ -137,7 +136,7 @@ impl pb::model_service_server::ModelService for ModelService {
     }
 
     async fn train(&self, request: Request<pb::TrainRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |_, request| self.train_here(request);
         self.publisher
             .forwarder
@@ -146,7 +145,7 @@ impl pb::model_service_server::ModelService for ModelService {
     }
 
     async fn classify(&self, request: Request<pb::ClassifyRequest>) -> Result<Response<pb::ClassifyResponse>, Status> {
-        self.check_request(request.get_ref().workspace)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         grpc_response(self.classify_here(request.get_ref())).await
     }
 }
@@ -154,12 +153,6 @@ impl pb::model_service_server::ModelService for ModelService {
 impl ModelService {
     fn store(&self) -> &Arc<DefinitionStore> {
         &self.publisher.definitions
-    }
-
-    /// Checks the workspace and the data format.
-    fn check_request(&self, workspace: u32) -> Result<(), RpcError> {
-        check_workspace(workspace)?;
-        Ok(self.publisher.system.check_format(DataFormat::LEARNING)?)
     }
 }
 

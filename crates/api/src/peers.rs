@@ -11,7 +11,6 @@ use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ShardId};
-use baton_placement::fitness::Fitness;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -91,11 +90,9 @@ impl pb::peer_service_server::PeerService for PeerService {
         let caller = claimed_node_id(request.metadata());
         self.record_caller(caller);
         let status = self.leadership.system.own_status();
-        let declines_leads = status.fitness != Fitness::Fit;
         Ok(Response::new(pb::ReadClockResponse {
             status: Some(status_to_pb(status)),
             unix_ms: self.clock.wall_now().as_millisecond(),
-            declines_leads,
             leads: leads.collect(),
             format: self.format.0,
             configured: Some(pb::Configured { grpc_address, zone, capacity }),

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::ApplyRequest;
 use baton_jobs::review::Reviewer;
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::audit_actor::AuditActor;
@@ -136,7 +135,6 @@ impl ProposalService {
         P: Future<Output = Result<Response<A>, Status>>,
     {
         check_workspace(workspace).map_err(RpcError::from)?;
-        self.publisher.system.check_format(DataFormat::ANALYTICS).map_err(RpcError::from)?;
         self.publisher.forwarder.serve_long_call_on_system_leader(request, here, there).await
     }
 

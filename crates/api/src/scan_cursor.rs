@@ -50,8 +50,8 @@ impl ScanCursor {
 
     /// Returns the position and the progress for the next page token. `last` is `None` at the end of the shard.
     ///
-    /// The progress is null at the start of an initial shard. Within one that was never split, it is a customer id,
-    /// which release 0.3.0 also reads. Otherwise it lists the unread ranges of slots.
+    /// The progress is null at the start of an initial shard. Within one that was never split, it is a customer id.
+    /// Otherwise it lists the unread ranges of slots.
     pub(crate) fn advance(mut self, last: Option<CustomerId>) -> (u32, Value) {
         match (last, self.start) {
             (None, _) if self.later.is_empty() => return (self.position + 1, Value::Null),
@@ -85,7 +85,10 @@ mod tests {
                     slots.split(cursor.shard, [ShardId(2 * pages), ShardId(2 * pages + 1)]);
                 }
                 next = cursor.advance(last);
-                assert!(slots.was_split() || !next.1.is_array(), "release 0.3.0 must be able to read the token");
+                assert!(
+                    slots.was_split() || !next.1.is_array(),
+                    "nodes of the last release must be able to read the token"
+                );
             }
             read.sort();
             assert_eq!(read, customers, "a split every {pages_per_split} pages");

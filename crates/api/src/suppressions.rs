@@ -12,7 +12,6 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::AuditedCall;
 use baton_model::audit::AuditChange;
-use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_model::suppression::{DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionScope};
 use baton_model::taxonomy::ChannelKind;
@@ -93,10 +92,6 @@ impl pb::suppression_service_server::SuppressionService for SuppressionService {
         request: Request<pb::ImportSuppressionsRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::ImportSuppressionsResponse>, Status> {
-        // A leader of an earlier release would ignore the field, and import.
-        if request.get_ref().dry_run {
-            self.system.check_format(DataFormat::CONTACT_IMPORTS).map_err(RpcError::from)?;
-        }
         self.forwarder
             .serve_on_system_leader(
                 request,
@@ -135,10 +130,6 @@ impl pb::suppression_service_server::SuppressionService for SuppressionService {
 }
 
 impl SuppressionService {
-    fn check_list(&self) -> Result<(), ClusterError> {
-        self.system.check_format(DataFormat::SUPPRESSION_LIST).map_err(ClusterError::refused)
-    }
-
     fn destinations(&self, RawAddress { text, kind }: &RawAddress) -> Vec<DestinationAddress> {
         let kinds = match kind {
             Some(kind) => vec![*kind],

@@ -1,7 +1,6 @@
 //! `baton.v1.SyncService`. The leader of the suppression list runs the syncs, and answers all calls.
 
 use baton_jobs::syncs::{SyncCommand, SyncRunner};
-use baton_model::format::DataFormat;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
@@ -21,9 +20,6 @@ pub(crate) struct SyncService {
 impl pb::sync_service_server::SyncService for SyncService {
     async fn list(&self, request: Request<pb::ListSyncsRequest>) -> Result<Response<pb::ListSyncsResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
-        if self.syncs.system.format() < DataFormat::SYNCS {
-            return Ok(Response::new(pb::ListSyncsResponse::default()));
-        }
         let here = |_| async { Ok(pb::ListSyncsResponse { syncs: self.syncs.statuses().await? }) };
         self.leader.call(request, here, method!(SyncServiceClient::list)).await
     }

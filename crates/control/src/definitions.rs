@@ -12,7 +12,6 @@ use baton_journey::definitions::Definitions;
 use baton_journey::error::DocumentError;
 use baton_journey::library::{DefinitionsLibrary, LoadVersionError};
 use baton_journey::references::DocumentKey;
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::span::CalendarSpan;
 use baton_ports::channel::MessageRenderer;
@@ -381,13 +380,6 @@ impl DefinitionStore {
     /// How long the cluster keeps events. Read from the rows: the topology may not have caught up with them yet.
     async fn history_retention(&self) -> Result<CalendarSpan, SystemReadError> {
         self.system.read(|records| Ok(history_retention(cluster(records)?.as_ref()))).await
-    }
-
-    /// Reads the cluster's data format, which all nodes support.
-    async fn format(&self) -> Result<DataFormat, SystemReadError> {
-        self.system
-            .read(|records| Ok(cluster(records)?.map_or(DataFormat::OLDEST, |cluster| DataFormat(cluster.format))))
-            .await
     }
 
     /// Acquires the system group's exclusive writer, and compiles the newest version if this node has not done so yet.

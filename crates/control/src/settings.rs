@@ -156,15 +156,14 @@ pub fn days(days: u32) -> CalendarSpan {
     format!("{days}d").parse().expect("a number of days is a span")
 }
 
-/// Keeps the rate limit and the compression of Raft snapshots in line with the topology. `configured` is the rate in
+/// Keeps the rate limit of Raft snapshots in line with the topology. `configured` is the rate in
 /// MiB/s that applies unless an operator has set one for the cluster.
 pub async fn sync_snapshot_settings(system: Arc<SystemGroup>, groups: RaftGroups, configured: u64) {
     let mut topology = system.watch_topology();
     loop {
         let now = Arc::clone(&topology.borrow_and_update());
         let cluster_rate = now.balancer.snapshot_mib_per_second;
-        let compressed = now.format() >= Some(DataFormat::COMPRESSED_SNAPSHOTS);
-        groups.configure_snapshot_transfers(cluster_rate.map_or(configured, u64::from) << 20, compressed);
+        groups.limit_snapshot_transfers(cluster_rate.map_or(configured, u64::from) << 20);
         if topology.changed().await.is_err() {
             return;
         }

@@ -5,8 +5,7 @@
 //! writes through the group's leader ([`writing`]). Every node reads its own copy right before each delivery attempt
 //! ([`screening`]), and keeps confirming that the copy is current ([`freshness`]).
 //!
-//! Below data format 8 the group does not exist, and the system group (the Raft group for cluster-wide state) stores
-//! the phone numbers that replied STOP ([`migration`]).
+//! A store or backup from before the list has its opt-outs elsewhere, and [`migration`] moves them.
 
 pub mod audit;
 mod erasure;
@@ -27,7 +26,6 @@ use std::sync::atomic::AtomicBool;
 
 use baton_consensus::group::GroupHandle;
 use baton_governance::destination;
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::permission::RecipientSuppressions;
 use baton_model::profile::Profile;
@@ -233,11 +231,6 @@ impl SuppressionList {
         })
     }
 
-    /// Returns whether the cluster's data format has the list. Its Raft group may not have been created yet.
-    pub fn exists(&self) -> bool {
-        self.system.topology().format() >= Some(DataFormat::SUPPRESSION_LIST)
-    }
-
     /// Returns the local replica, if it has started.
     pub fn group(&self) -> Option<GroupHandle> {
         self.group.borrow().clone()
@@ -287,8 +280,8 @@ impl SuppressionList {
         &self,
         recipients: Vec<RecipientAddresses>,
     ) -> Result<Vec<RecipientSuppressions>, SuppressionError> {
-        if !self.exists() || recipients.is_empty() {
-            return Ok(vec![RecipientSuppressions::default(); recipients.len()]);
+        if recipients.is_empty() {
+            return Ok(Vec::new());
         }
         self.read(move |records, hasher| recipients.iter().map(|addresses| hasher.listed(records, addresses)).collect())
             .await

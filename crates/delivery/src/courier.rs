@@ -160,9 +160,7 @@ impl ProviderAdmission for NodeAdmission {
                     reputation.record_report(&stream, [shard], now, MessageStatus::Bounced);
                 }
             }
-            if let ProviderOutcome::InvalidAddress { reason } = &attempted.outcome
-                && parts.list.exists()
-            {
+            if let ProviderOutcome::InvalidAddress { reason } = &attempted.outcome {
                 let by = attempted.provider.clone().unwrap_or_default();
                 let action = SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything);
                 let bounce = address.map(|address| SuppressionStatement {

@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! link        public URL, /unsubscribe/, base64url(tag ciphertext)
-//! tag         HMAC-SHA-256 of the contents, 32 bytes
+//! tag         HMAC-SHA-256 of the contents, truncated to 16 bytes
 //! ciphertext  the contents, encrypted with a key stream derived from the tag
-//! contents    version (1), customer, 0x00, topic
+//! contents    version (1), send id, and the customer, topic, channel type and address, separated by 0x00
 //! ```
 //!
 //! The contents are encrypted because a customer id may be an address, and links pass through many logs. This is the
@@ -13,8 +13,9 @@
 //!
 //! The *reference* with which a provider identifies a send is sealed in the same way, with its own keys and a shorter
 //! tag. It contains the version (1), send id and customer. So are tracked links, survey answers, browser views, inbox
-//! keys, console sessions and, from data format 8, unsubscribe links. Those then contain the send id, followed by the
-//! customer, topic, channel type and address, separated by 0x00.
+//! keys and console sessions.
+//!
+//! Links that were sent below data format 8 have only the customer and the topic, and a tag of 32 bytes.
 //!
 //! A *short reference* is a send id and its tag in hexadecimal, because mail servers may change the case of an address.
 
@@ -23,7 +24,6 @@ use std::sync::Arc;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_control::system::SystemGroup;
 use baton_model::form_link::FormLink;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::suppression::{CanonicalAddress, SUPPRESSIBLE_KINDS};
 use baton_model::text_id::{CustomerId, TopicId};
@@ -93,11 +93,7 @@ impl LinkSigner {
         Self { mac_key: part("signs"), encryption_key: part("covers"), tag_bytes }
     }
 
-    pub(crate) fn link(&self, customer: &CustomerId, topic: &TopicId) -> String {
-        self.seal(&[customer.as_str().as_bytes(), &[0], topic.as_str().as_bytes()].concat())
-    }
-
-    /// Decodes an unsubscribe link. Returns `None` if this cluster did not create it, or it was modified.
+    /// Decodes a link without a send id. Returns `None` if this cluster did not create it, or it was modified.
     pub(crate) fn read(&self, link: &str) -> Option<UnsubscribeTarget> {
         let text = String::from_utf8(self.open(link)?).ok()?;
         // Ids contain no control characters.
@@ -273,14 +269,9 @@ impl UnsubscribeLinks for MessageLinks {
         address: Option<&CanonicalAddress>,
     ) -> Option<String> {
         let url = self.url.as_ref()?;
-        let topology = self.system.topology();
-        let link = if topology.format() >= Some(DataFormat::SUPPRESSION_LIST) {
-            let address = address.into_iter().flat_map(|address| [address.kind.name(), &address.text]);
-            let texts: Vec<&str> = [customer.as_str(), topic.as_str()].into_iter().chain(address).collect();
-            self.signer(ADDRESSED)?.seal(&[&send.0.to_be_bytes(), texts.join("\0").as_bytes()].concat())
-        } else {
-            LinkSigner::new(topology.link_key.as_ref()?).link(customer, topic)
-        };
+        let address = address.into_iter().flat_map(|address| [address.kind.name(), &address.text]);
+        let texts: Vec<&str> = [customer.as_str(), topic.as_str()].into_iter().chain(address).collect();
+        let link = self.signer(ADDRESSED)?.seal(&[&send.0.to_be_bytes(), texts.join("\0").as_bytes()].concat());
         Some(format!("{url}{UNSUBSCRIBE}{link}"))
     }
 
@@ -330,37 +321,30 @@ mod tests {
         }
     }
 
+    /// A link without a send id, for the customer `ada` and the topic `offers`.
+    const ISSUED: &str = "X5U3Uv9V4wEN1E7Je3TInHDe9jB7tsv84qiH7i8IOuQPyjdliFce0ADzdA";
+
     #[test]
-    fn link_round_trips_and_hides_its_contents() {
-        let long = ("é".repeat(128), "t".repeat(128));
-        for (customer, topic) in [("ada@shop.example", "offers"), ("a/b?c&d=<é>", "a b"), (&*long.0, &*long.1)] {
-            let UnsubscribeTarget { customer, topic, .. } = target(customer, topic);
-            let link = signer(1).link(&customer, &topic);
-            assert_eq!(signer(1).read(&link), Some(target(customer.as_str(), topic.as_str())));
-            assert!(link.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "{link}");
-            assert!(link.len() < 600, "the whole URL fits on one line of an email");
-            let bytes = BASE64_URL_SAFE_NO_PAD.decode(&link).unwrap();
-            let shows = |text: &str| bytes.windows(4).any(|window| text.as_bytes().windows(4).any(|of| of == window));
-            assert!(!shows(customer.as_str()) && !shows(topic.as_str()), "{link}");
+    fn a_token_round_trips_and_hides_its_contents() {
+        for contents in ["ada@shop.example\0offers", "a/b?c&d=<é>\0a b", &"é".repeat(192)] {
+            let token = signer(1).seal(contents.as_bytes());
+            assert_eq!(signer(1).open(&token).unwrap(), contents.as_bytes());
+            assert!(token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)), "{token}");
+            assert!(token.len() < 600, "the whole URL fits on one line of an email");
+            let bytes = BASE64_URL_SAFE_NO_PAD.decode(&token).unwrap();
+            assert!(!bytes.windows(4).any(|window| contents.as_bytes().windows(4).any(|of| of == window)), "{token}");
         }
     }
 
     #[test]
     fn issued_links_stay_valid() {
-        let UnsubscribeTarget { customer, topic, .. } = target("ada", "offers");
-        let known = "X5U3Uv9V4wEN1E7Je3TInHDe9jB7tsv84qiH7i8IOuQPyjdliFce0ADzdA";
-        assert_eq!(
-            signer(1).link(&customer, &topic),
-            known,
-            "version 1 links must not change: add a new version instead"
-        );
+        assert_eq!(signer(1).read(ISSUED), Some(target("ada", "offers")));
     }
 
     #[test]
     fn modified_truncated_or_foreign_links_are_rejected() {
-        let UnsubscribeTarget { customer, topic, .. } = target("ada", "offers");
-        let link = signer(1).link(&customer, &topic);
-        assert_eq!(signer(2).read(&link), None, "made by another cluster");
+        let link = ISSUED;
+        assert_eq!(signer(2).read(link), None, "made by another cluster");
         for at in 0..link.len() {
             assert_eq!(signer(1).read(&link[..at]), None, "cut at {at}");
             let other = if link.as_bytes()[at] == b'A' { "B" } else { "A" };

@@ -24,7 +24,6 @@ use baton_journey::definitions::Definitions;
 use baton_model::brand::Brand;
 use baton_model::confirmation::Confirmation;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::profile::{ALL_TOPICS, StatedFact, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
@@ -162,10 +161,6 @@ impl CustomerPreferences {
         in_effect: &TopicStatements,
     ) -> TopicPreferences {
         let mut shown = choices(&target.topic, in_effect, self.definitions.newest().current());
-        // Nodes from before the suppression list would ignore a choice of channels.
-        for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
-            topic.channels.clear();
-        }
         // After an erasure, nobody is left to send to, unless the person has signed up again.
         let is_erased =
             target.send.is_some() && known.traits.is_empty() && known.devices.is_empty() && target.address.is_some();
@@ -292,7 +287,6 @@ impl CustomerPreferences {
         missing_in_profile.retain(|one| one.1 == Subscription::Unsubscribed && !missing.contains(one));
         missing.extend(missing_in_profile);
         if *change == PreferenceChange::UnsubscribeFromAll
-            && self.list.exists()
             && (!missing.is_empty() || stated.get(ALL_TOPICS).is_none_or(|all| all.value == Subscription::Subscribed))
         {
             missing.push((ALL_TOPICS.parse().expect("the id is valid"), Subscription::Unsubscribed));
@@ -306,7 +300,7 @@ impl CustomerPreferences {
         let detail = match change {
             PreferenceChange::Choose(chosen) if chosen.get(&target.topic) != Some(&false) => {
                 let is_left = self.topic_on_channel(target).is_some_and(|id| chosen.get(&id) == Some(&false));
-                (is_left && self.links.system.format() >= DataFormat::BROADCAST_REPORTS).then_some(BY_CHANNEL_CHOICE)
+                is_left.then_some(BY_CHANNEL_CHOICE)
             }
             _ => Some(source(change)),
         };

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use baton_control::suppression::SuppressionList;
 use baton_model::erasure::Tombstone;
-use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_rpc::status::RpcError;
 use baton_storage::records::erasures;
@@ -31,10 +30,8 @@ pub struct EarlierErasures {
 impl EarlierErasures {
     /// Runs once for each shard. It waits for documents, because a restore may still bring tombstones until then.
     pub fn job(self: &Arc<Self>) -> Job {
-        let occasion = |this: &Self, _: &ServedShard| {
-            let system = &this.customers.system;
-            (system.format() >= DataFormat::SUBSCRIBERS && system.has_documents()).then(|| "format 10".to_owned())
-        };
+        let occasion =
+            |this: &Self, _: &ServedShard| this.customers.system.has_documents().then(|| "format 10".to_owned());
         Job::per_shard("earlier-erasures", &self.customers, POLL_EVERY, self, occasion, Self::mark)
     }
 

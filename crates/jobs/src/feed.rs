@@ -23,7 +23,6 @@ use std::sync::{Arc, Mutex};
 
 use baton_control::suppression::SuppressionList;
 use baton_delivery::provider_health::ProviderHealth;
-use baton_model::format::DataFormat;
 use baton_model::redaction::SignedLinks;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -70,7 +69,7 @@ impl ChangeFeed {
     pub fn jobs(self, runner: &JobRunner) -> [Job; 3] {
         let on_leader = |job: Job| {
             let feed = self.clone();
-            job.while_leading(JobScope::ListLeader, move || feed.list.term().filter(|_| feed.exists()))
+            job.while_leading(JobScope::ListLeader, move || feed.list.term())
         };
         [
             Job::continuous("feed-retention", &self, Self::keep_trimming),
@@ -79,11 +78,6 @@ impl ChangeFeed {
                 feed.run_webhooks(runner)
             })),
         ]
-    }
-
-    /// Whether every node can write the feed.
-    pub fn exists(&self) -> bool {
-        self.customers.system.format() >= DataFormat::FEED
     }
 
     async fn read_list<T: Send + 'static>(

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_delivery::provider_health::ProviderHealth;
-use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, Slot};
 use baton_providers::{LOAN_ROUND, RATE_PARTS, RateDemand};
 use baton_wire::pb::peer::v1 as pb;
@@ -20,13 +19,11 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
     loop {
         let end = Instant::now() + LOAN_ROUND;
         let topology = system.topology();
-        let can_borrow = system.format() >= DataFormat::RATE_LOANS;
         let demands =
             providers.courier.demands().into_iter().map(|(provider, demand)| (provider, demand == RateDemand::Urgent));
         let request = pb::BorrowRatesRequest { node: system.node().0, is_urgent: demands.collect() };
-        let lenders = topology
-            .current_nodes()
-            .filter(|node| can_borrow && !request.is_urgent.is_empty() && node.node != system.node());
+        let lenders =
+            topology.current_nodes().filter(|node| !request.is_urgent.is_empty() && node.node != system.node());
         let loans = join_all(lenders.map(async |node| {
             let peers = &system.local().channels;
             let mut client = PeerServiceClient::new(peers.channel(&node.peer_address).ok()?);
@@ -46,10 +43,7 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
         let led = customers.led().into_iter().filter_map(|served| system.topology().slots.slots(served.shard));
         let own: u32 =
             led.map(|slots| u32::from(slots.end.0 - slots.start.0) * (RATE_PARTS / u32::from(Slot::COUNT))).sum();
-        // A node that leads nothing still runs syncs and test messages.
-        providers
-            .courier
-            .set_shares(if can_borrow { own } else { own.max(RATE_PARTS / topology.slots.count()) }, &borrowed);
+        providers.courier.set_shares(own, &borrowed);
         sleep_until(end).await;
     }
 }

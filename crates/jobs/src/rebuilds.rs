@@ -10,7 +10,6 @@ use std::time::Duration;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::topology::Topology;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{ClusterError, QueryError};
@@ -42,9 +41,6 @@ pub async fn copy_tombstone(
     list: &SuppressionList,
     customer: &CustomerId,
 ) -> Result<(), RpcError> {
-    if customers.system.format() < DataFormat::REBUILDS {
-        return Ok(());
-    }
     let id = list.hasher().map_err(ClusterError::from)?.erasure_id(customer);
     let tombstone = customers.served_for(customer)?.read(move |records| erasures::tombstone(records, id)).await?;
     list.write(tombstone.iter().map(|it| tombstone_copy_write(it).into()).collect())

@@ -9,7 +9,6 @@ mod simulation;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
@@ -68,9 +67,7 @@ impl Reviewer {
     /// Reviews once a day.
     pub fn job(self, backend: Box<dyn ReviewBackend>) -> Job {
         let system = Arc::clone(&self.customers.system);
-        let occasion = |(this, _): &(Self, _)| {
-            (this.customers.system.format() >= DataFormat::ANALYTICS).then(|| today(&this.customers))
-        };
+        let occasion = |(this, _): &(Self, _)| Some(today(&this.customers));
         Job::scheduled("daily-review", &system, POLL_EVERY, &Arc::new((self, backend)), occasion, |state| async move {
             let (this, backend) = &*state;
             this.review(&**backend, CallDeadline::after(SCAN_TIMEOUT_MAX)).await.map(drop)

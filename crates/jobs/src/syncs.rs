@@ -33,7 +33,6 @@ use baton_delivery::provider_health::ProviderHealth;
 use baton_journey::sync::ListSync;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::sync::{BrakeState, ExternalList};
-use baton_model::text_id::SegmentId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::forward::Forwarder;
 use baton_storage::records::syncs::{self as rows, SyncedListRecord};
@@ -94,8 +93,6 @@ struct PassReport {
     is_backing_off: bool,
     /// The cluster was restored since the last resync.
     is_unverified: bool,
-    /// The segment that it read.
-    segment: Option<SegmentId>,
     error: Option<String>,
     refusal: Option<String>,
     /// The next pass deletes the rows of this former list without any request.

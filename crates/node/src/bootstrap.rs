@@ -13,7 +13,6 @@ use std::sync::Arc;
 use baton_config::Config;
 use baton_control::membership::bootstrap::{advice, check_join_config, initialise, join};
 use baton_control::membership::identity::NodeIdentity;
-use baton_model::format::DataFormat;
 use baton_net::NodeCertificates;
 use baton_ports::readiness::ReadinessBlocker;
 use baton_rpc::server::bootstrap::BootstrapRequest;
@@ -41,9 +40,6 @@ pub(crate) async fn load_or_create_identity(
     if let Some(identity) = NodeIdentity::read(&config.storage.dir)? {
         check_existing(config, &identity)?;
         return Ok(identity);
-    }
-    if mode == BootstrapMode::SingleNode || config.cluster.join_token.is_none() {
-        check_new_cluster(config)?;
     }
     match mode {
         BootstrapMode::SingleNode => {
@@ -74,17 +70,11 @@ pub(crate) fn check(config: &Config) -> Result<(), StartError> {
         Ok(Some(identity)) => check_existing(config, &identity),
         // Disk errors are ignored, because the check may run on another machine than the node.
         Ok(None) | Err(_) if config.cluster.join_token.is_some() => Ok(check_join_config(&config.cluster)?),
-        Ok(None) => check_new_cluster(config),
-        Err(_) => Ok(()),
+        Ok(None) | Err(_) => Ok(()),
     }
 }
 
 fn check_existing(config: &Config, identity: &NodeIdentity) -> Result<(), StartError> {
     identity.check(&config.cluster)?;
     if identity.closed && !config.tls.is_on() { Err(StartError::NoCertificate) } else { Ok(()) }
-}
-
-fn check_new_cluster(config: &Config) -> Result<(), StartError> {
-    let format = DataFormat(config.cluster.format_max);
-    if config.tls.is_on() && format < DataFormat::KEYS { Err(StartError::NoKeys(format)) } else { Ok(()) }
 }

@@ -7,7 +7,6 @@ use baton_control::definitions::LoadDefinitionsError;
 use baton_control::membership::bootstrap::BootstrapError;
 use baton_control::membership::identity::IdentityError;
 use baton_delivery::providers::ProviderSetupError;
-use baton_model::format::DataFormat;
 
 /// Why a node does not start. Nothing is served, and the disk is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -42,12 +41,6 @@ pub enum StartError {
          section to the configuration"
     )]
     NoCertificate,
-    /// A cluster initialised with TLS needs API keys, which this data format lacks.
-    #[error(
-        "a cluster initialised with TLS needs API keys, which data format {0} does not support: remove \
-         `cluster.format_max`"
-    )]
-    NoKeys(DataFormat),
     /// The Raft log cannot be used.
     #[error(transparent)]
     Log(#[from] baton_storage::log::error::OpenLogError),

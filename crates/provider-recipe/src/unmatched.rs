@@ -29,8 +29,6 @@ pub enum UnmatchedReason {
     MovedEmail,
     /// Too many unknown senders have written.
     SenderLimit,
-    /// The data format has no unknown senders.
-    OldFormat,
     /// The reply's event was rejected.
     Rejected,
 }
@@ -58,7 +56,6 @@ impl UnmatchedReason {
             | Self::SharedAddress
             | Self::SenderLimit
             | Self::MovedEmail
-            | Self::OldFormat
             | Self::Rejected => Some(1),
         }
     }
@@ -90,7 +87,6 @@ impl UnmatchedReason {
                 "moved_email",
                 "earlier emails from unknown senders that were moved into the folder; answer them there",
             ),
-            Self::OldFormat => ("old_format", "messages from unknown senders, which need data format 10"),
             Self::Rejected => ("rejected", "replies whose event was rejected, as it is for an erased customer"),
         }
     }

@@ -120,16 +120,3 @@ async fn only_the_roles_privacy_and_admin_may_erase() {
         assert!(shown["by"] == shown["allowed_by"] && shown["by"].to_string().contains(by), "{shown}");
     }
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn erasing_needs_the_data_format_that_has_tombstones_but_exporting_does_not() {
-    let (cluster, admin) = start_secured("cluster.format_max = 7").await;
-    admin.run("event send finn --trait email=finn@example.org").await;
-    for command in ["customer erase finn --reason ticket-1", "key create dpo --role privacy"] {
-        let refusal = admin.try_run(command).await.unwrap_err();
-        assert!(refusal.contains("upgrade all nodes"), "{command}: {refusal}");
-    }
-    let file = cluster.directory().join("finn.json");
-    admin.run(&format!("customer export finn {}", file.display())).await;
-    assert!(fs::read_to_string(file).unwrap().contains("finn@example.org"));
-}

@@ -2,11 +2,9 @@
 
 use futures::future::join_all;
 use serde_json::{Value, json};
-use tests::caller::TestCaller;
 use tests::waiting::eventually;
 
 use super::{OnboardingFixture, recipients};
-use crate::harness::{FILE_SINK, NodeProcess};
 
 impl OnboardingFixture {
     /// Lists customers as `id status`, sorted.
@@ -175,17 +173,4 @@ async fn edits_are_checked_and_audited_and_concurrent_tags_add_up() {
         let refusal = shop.caller.try_run(&format!("customer edit ada --trait {name}=01/20")).await.unwrap_err();
         assert!(refusal.contains(&format!("`{name}` is a date")), "{refusal}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn contacts_are_not_edited_by_hand_before_all_nodes_are_upgraded() {
-    let launcher = ["env", "BATON__CLUSTER__FORMAT_MAX=9"].map(ToOwned::to_owned).to_vec();
-    let node = NodeProcess::start_in(NodeProcess::directory(), launcher, FILE_SINK).await;
-    let caller = TestCaller::new(node.endpoint().to_owned());
-    caller.run("event send ada --trait email=ada@x.org").await;
-    for command in ["add ada@x.org", "edit ada --add-tag VIP", "list --tag VIP"] {
-        let output = caller.try_run(&format!("customer {command}")).await.unwrap_err();
-        assert!(output.contains("upgrade all nodes"), "{command}: {output}");
-    }
-    assert!(caller.run("customer list").await.contains("not_subscribed"));
 }

@@ -139,14 +139,6 @@ async fn an_inbox_key_ends_with_the_secret_that_issued_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_inbox_key_of_format_7_names_no_issuer() {
-    let fixture = ProviderFixture::start(1, &[], "[cluster]\nformat_max = 7").await;
-    let key = key_by(&admin_issues(&fixture, "create app --role read").await, json!({"customer_id": "ada"})).await;
-    admin(&fixture).run("key revoke app").await;
-    assert_eq!(fixture.visit(1, "/inbox", &["--oauth2-bearer", &key]).await.status, 200);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn messages_of_one_instant_keep_their_order_until_they_expire() {
     let mut fixture = ProviderFixture::start(1, &[], "\n[clock]\ntest_start = '2026-03-02T09:00:00Z'").await;
     fixture.operator.apply(&DOCUMENTS.replace("channel: bell", "channel: bell, expires_after: 1h")).await;

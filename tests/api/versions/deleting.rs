@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::{DOCUMENTS, enrol, operator, outline, sent_by, start};
-use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, read_timeline, track};
+use crate::harness::{NodeProcess, accepted, apply, eventually, identify, read_timeline, track};
 
 /// Each document but the journey `offer` and the source is used by another one.
 const LINKED: &str = "
@@ -195,18 +195,6 @@ async fn pruning_deletes_what_is_not_in_the_files_and_keeps_opt_outs() {
     apply(&node, LINKED).await;
     assert!(!operator.run("catalog list teas").await.contains("Green"));
     has(&customer().await, "unsubscribed");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_deleted_while_older_nodes_may_run() {
-    let node = NodeProcess::start_in(
-        NodeProcess::directory(),
-        ["env", "BATON__CLUSTER__FORMAT_MAX=7"].map(str::to_owned).into(),
-        FILE_SINK,
-    )
-    .await;
-    apply(&node, DOCUMENTS).await;
-    has(&operator(&node).try_run("delete journey course").await.unwrap_err(), "requires data format 8");
 }
 
 #[tokio::test(flavor = "multi_thread")]

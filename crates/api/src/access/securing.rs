@@ -10,7 +10,6 @@ use baton_control::system::audit::AuditedCall;
 use baton_control::system::topology::Topology;
 use baton_control::system::update::TopologyUpdate;
 use baton_model::access::Role;
-use baton_model::format::DataFormat;
 use baton_net::PeerTls;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -99,12 +98,6 @@ fn lockout_reasons(
     now: Timestamp,
 ) -> Vec<String> {
     let mut found = Vec::new();
-    if topology.format() < Some(DataFormat::KEYS) {
-        found.push(format!(
-            "not every node supports data format {}: upgrade all nodes and remove `cluster.format_max`",
-            DataFormat::KEYS
-        ));
-    }
     for node in topology.nodes.keys() {
         match reports.get(node) {
             Some(Ok(report)) => found.extend(report.obstacles.iter().cloned()),

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_control::suppression::ListHasher;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
@@ -60,7 +59,6 @@ impl BackupService {
             let known = tombstones.remove(&read.id);
             tombstones.insert(read.id, known.into_iter().fold(read, Tombstone::merged));
         }
-        self.system.check_format(DataFormat::ERASURES)?;
         if self.definitions.version() > DefinitionsVersion(0) {
             return Err(already_published(self.definitions.version()).into());
         }

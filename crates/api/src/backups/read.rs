@@ -51,7 +51,8 @@ impl BackupService {
             // Offsets are read first. Counts that were stored after the backup would make an idle shard look changed.
             let _ = timeout(CONFIRM_WAIT_MAX, self.names.flush(&self.customers)).await;
         }
-        let of_list = if part == BackupPart::Documents { self.suppression_list_rows(survivors).await? } else { None };
+        let of_list =
+            if part == BackupPart::Documents { Some(self.suppression_list_rows(survivors).await?) } else { None };
         let read = read_rows(replica, move |records| {
             let gate = AppliedState::read(records)?.gate;
             let mut runs: Vec<Rows> = ranges.into_iter().map(|range| records.range(range)).collect();
@@ -72,16 +73,13 @@ impl BackupService {
         Ok(once(async { Ok(first) }).chain(pieces).boxed())
     }
 
-    /// The rows of the suppression list and of syncs at one instant; `None` if the cluster has none.
-    async fn suppression_list_rows(&self, survivors: bool) -> Result<Option<Rows>, ClusterError> {
-        if !self.list.exists() {
-            return Ok(None);
-        }
+    /// The rows of the suppression list and of syncs at one instant.
+    async fn suppression_list_rows(&self, survivors: bool) -> Result<Rows, ClusterError> {
         self.list.catch_up().await.or_else(|error| if survivors { Ok(()) } else { Err(error) })?;
         let rows = self
             .list
             .read(|all, _| Ok(backed_up_group_rows().into_iter().map(|range| all.range(range)).collect::<Vec<_>>()));
-        Ok(Some(Box::new(rows.await?.into_iter().flatten())))
+        Ok(Box::new(rows.await?.into_iter().flatten()))
     }
 }
 

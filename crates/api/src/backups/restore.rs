@@ -60,7 +60,7 @@ impl BackupService {
         let link_key = take_link_key(&mut rows).map_err(corrupt_piece)?;
         let switches = take_kill_switches(&mut rows).map_err(corrupt_piece)?;
         let restoration = take_restoration(&mut rows).map_err(corrupt_piece)?;
-        let opt_outs = if self.list.exists() { take_opt_outs(&mut rows).map_err(corrupt_piece)? } else { Vec::new() };
+        let opt_outs = take_opt_outs(&mut rows).map_err(corrupt_piece)?;
         let version = self.definitions.version();
         if version > DefinitionsVersion(0) {
             if piece.part == BackupPart::Documents && self.has_documents(rows).await? {
@@ -129,7 +129,6 @@ impl BackupService {
             });
         };
         rows.extend(requests.iter().map(merges::request_write));
-        self.system.check_format(DataFormat::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
         // A cluster without documents has not been split.
         let share = PieceShare::from_piece(origin, number, rows, shard, self.system.topology().slots.count());
         let share = share.map_err(corrupt_piece)?;
@@ -155,7 +154,7 @@ impl BackupService {
     /// Restores the key for links, so that links sent by the backed-up cluster keep working. This cluster has no
     /// documents, so it has sent no links with its own key.
     async fn restore_link_key(&self, piece: &BackupPiece, link_key: LinkKey) -> Result<(), ClusterError> {
-        if self.list.exists() && self.system.topology().link_key.as_ref() != Some(&link_key) {
+        if self.system.topology().link_key.as_ref() != Some(&link_key) {
             self.rekey_list(ListHasher::new(&link_key)).await?;
         }
         let restore = |placing: &mut TopologyUpdate| {
@@ -198,7 +197,7 @@ impl BackupService {
     ) -> Result<(), ClusterError> {
         let version = if last.is_some() { piece.as_of.definitions_version } else { DefinitionsVersion(0) };
         if let Some(switches) = last {
-            self.list.write(self.feed_start().into_iter().map(Into::into).collect()).await?;
+            self.list.write(vec![feed::restored_write().into()]).await?;
             let now = self.clock.now();
             let call = AuditedCall::new(format!("restore {}", piece.backup), &piece.by);
             let restore = |placing: &mut TopologyUpdate| {
@@ -218,12 +217,6 @@ impl BackupService {
             ));
         }
         writer.write(rows, version).await.map_err(ClusterError::unavailable)
-    }
-
-    /// Turns on the change feed of a restored group, so that the backup's consumers get what happens before they are
-    /// reset. If there are none, the feed turns itself off again.
-    fn feed_start(&self) -> Option<RowWrite> {
-        (self.system.format() >= DataFormat::FEED).then(feed::restored_write)
     }
 
     /// Takes over the restore state of the backed-up cluster, if the piece contains one.
@@ -298,7 +291,8 @@ impl BackupService {
         writes.push(restored_write(backup));
         // The backup may have been taken before or while the index and the statistics were built.
         writes.extend([address_index_progress_write(None), gauge_coverage_write(None)]);
-        writes.extend(self.feed_start());
+        // The backup's consumers must get what happens before they are reset. Without any, the feed turns itself off.
+        writes.push(feed::restored_write());
         // A piece of another shard may have come first.
         let definitions_version = as_of.definitions_version.max(replica.gate().definitions_version);
         let at = as_of.at;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use baton_consensus::snapshot::SnapshotData;
 use baton_jobs::archive::pieces;
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_worker::shards::ServedShard;
 
@@ -33,7 +32,6 @@ impl BackupService {
         part: BackupPart,
         since: Timestamp,
     ) -> Result<PieceStream, ClusterError> {
-        self.system.check_format(DataFormat::ARCHIVES).map_err(ClusterError::refused)?;
         let pieces = if let BackupPart::Shard(shard) = part {
             let served = self.customers.served(shard).map_err(ClusterError::unavailable)?;
             let since = saturating_add(since, -CLOCK_SKEW_MAX);

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
-use baton_model::format::DataFormat;
 use baton_model::time::saturating_add;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::status::RpcError;
@@ -41,10 +40,8 @@ impl BroadcastService {
             variant: request.variant.clone(),
             ..Default::default()
         };
-        let mut detailed = pb::StatsRequest { by: vec![pb::Dimension::Step.into()], ..whole.clone() };
-        if self.0.system.format() >= DataFormat::BROADCAST_REPORTS {
-            detailed.by.push(pb::Dimension::MailboxProvider.into());
-        }
+        let by = vec![pb::Dimension::Step.into(), pb::Dimension::MailboxProvider.into()];
+        let detailed = pb::StatsRequest { by, ..whole.clone() };
         let (whole, detailed, published) = futures::join!(
             service.stats_across_shards(deadline, &whole).boxed(),
             service.stats_across_shards(deadline, &detailed).boxed(),

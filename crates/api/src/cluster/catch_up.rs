@@ -13,7 +13,6 @@ use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, DeliveryPermit};
 use baton_model::budget::BudgetAccount;
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
-use baton_model::format::DataFormat;
 use baton_model::money::Money;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
@@ -56,9 +55,6 @@ impl ClusterService {
             .ok_or_else(|| invalid_field("failure_time", "is required"))?;
         let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
         let continued = parse_journeys(&request.continued_journeys)?;
-        if !continued.is_empty() {
-            self.system.check_format(DataFormat::CONTINUED_JOURNEYS)?;
-        }
         let budget_writes = self.charge_budgets(parse_spending(request.lost_spending)?).await?;
         let call = AuditedCall::new("release", by);
         self.system.administer(call, |placing| placing.release_restore(finish, continued, budget_writes)).await?;

@@ -2,7 +2,6 @@
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
-use baton_model::format::DataFormat;
 use baton_rpc::audit_actor::AuditActor;
 
 use baton_rpc::status::RpcError;
@@ -17,7 +16,6 @@ impl ClusterService {
     pub(super) async fn start_scrub_here(&self, by: &AuditActor) -> Result<pb::Scrub, RpcError> {
         let call = AuditedCall::new("scrub", by);
         let now = self.clock.now();
-        self.system.check_format(DataFormat::ERASURES)?;
         let start = |placing: &mut TopologyUpdate| {
             placing.start_scrub(now);
             Ok(to_pb(&placing.topology.scrubs, now).unwrap_or_default())

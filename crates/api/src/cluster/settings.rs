@@ -2,7 +2,6 @@
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::requests::SettingsChange;
-use baton_model::format::DataFormat;
 use baton_model::identity::{MergeMode, SubscriberMerging};
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -63,8 +62,8 @@ impl ClusterService {
             merge.map(|mode| mode.parse::<MergeMode>().map_err(|error| invalid_field("merge", error))).transpose()?;
         let merge_subscribers = match merge_subscribers.as_deref() {
             None => None,
-            Some("off") => self.system.check_format(DataFormat::MERGES).map(|()| Some(SubscriberMerging::Off))?,
-            Some("on") => self.system.check_format(DataFormat::SUBSCRIBERS).map(|()| Some(SubscriberMerging::On))?,
+            Some("off") => Some(SubscriberMerging::Off),
+            Some("on") => Some(SubscriberMerging::On),
             Some(_) => return Err(invalid_field("merge_subscribers", "expected `on` or `off`").into()),
         };
         if merge_blocked_ids.as_ref().is_some_and(|ids| ids.len() > BLOCKED_IDS_BYTES_MAX) {
@@ -89,12 +88,6 @@ impl ClusterService {
         };
         if change == SettingsChange::default() {
             return Err(invalid_field("fallback_zone", "nothing to change: specify at least one setting").into());
-        }
-        if erase_days.or(visitor_days).or(silent_days).is_some() {
-            self.system.check_format(DataFormat::ERASURES)?;
-        }
-        if change.merge.is_some() || change.merge_blocked_ids.is_some() {
-            self.system.check_format(DataFormat::MERGES)?;
         }
         let call = AuditedCall::new("settings", by);
         let definitions = &self.definitions;

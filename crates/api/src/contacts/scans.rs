@@ -4,7 +4,6 @@ use baton_control::system::audit::AuditedCall;
 use baton_customer::UNDONE_IMPORT;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::IMPORTED;
-use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Value};
@@ -32,7 +31,6 @@ const LIST: &str = "contacts";
 
 impl ContactService {
     pub(super) fn cursor(&self, token: &str) -> Result<ScanCursor, RpcError> {
-        self.0.system.check_format(DataFormat::SUBSCRIBERS)?;
         let topology = self.0.system.topology();
         let cursor = page::decode_token(LIST, token)?.map(|cursor| serde_json::from_str(&cursor));
         let (position, progress) = cursor.transpose().map_err(|_| page::invalid_token())?.unwrap_or_default();

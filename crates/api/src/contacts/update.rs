@@ -8,7 +8,6 @@ use baton_customer::{ImportedConsent, was_tag_removed_after};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::identity::{IdentityStatus, MATCHED_BY};
 use baton_model::permission::{
     self, ContactTarget, CustomerRecipient, RecipientSuppressions, has_only_written, may_contact,
@@ -72,7 +71,7 @@ impl ContactService {
         &self,
         request: &pb::ImportContactsRequest,
     ) -> Result<pb::ImportContactsResponse, RpcError> {
-        let import = (self.0.system.format() >= DataFormat::SUBSCRIBERS).then(|| ImportId::from_name(&request.name));
+        let import = Some(ImportId::from_name(&request.name));
         let consent = ImportedConsent { import, ..parse_consent(request, self.0.definitions.newest().current())? };
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut updates = Vec::new();

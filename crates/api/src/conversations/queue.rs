@@ -2,7 +2,6 @@
 //! page.
 
 use baton_model::conversation::{ConversationQueueEntry, ConversationState};
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
@@ -46,7 +45,6 @@ impl ConversationService {
         let forwarder = &self.messages.forwarder;
         let deadline = forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let query = QueueQuery::parse(request.get_ref(), by)?;
-        self.messages.system.check_format(DataFormat::CONVERSATIONS)?;
         let merge = |pages: Vec<pb::ListConversationsResponse>| {
             let mut all = pb::ListConversationsResponse {
                 agent: by.to_string(),

@@ -8,7 +8,6 @@ use std::time::Duration;
 use baton_control::suppression::SuppressionList;
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::format::DataFormat;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
@@ -114,7 +113,6 @@ impl CustomerService {
         addresses: Vec<LookupAddress>,
         filter: HolderFilter,
     ) -> Result<pb::FindCustomersResponse, RpcError> {
-        self.system.check_format(DataFormat::ADDRESS_INDEX)?;
         let led = self.customers.led();
         let mut all = vec![AddressHolders::default(); addresses.len()];
         let addresses: Arc<Vec<_>> =

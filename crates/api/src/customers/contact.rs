@@ -50,14 +50,6 @@ impl CustomerService {
         audit_support(&self.system, AuditedCall::new(format!("customer {verb}"), by), &customer, &request.reason)
             .await?;
         let profile = known.sections().profile.clone();
-        let corrected = match &request.change {
-            Some(Change::Email(new)) => vec![(ChannelKind::Email, new)],
-            Some(Change::Phone(new)) => vec![(ChannelKind::Sms, new), (ChannelKind::Whatsapp, new)],
-            _ => Vec::new(),
-        };
-        for (kind, new) in corrected {
-            self.list.copy_to_corrected(kind, &profile, new.trim()).await.map_err(ClusterError::from)?;
-        }
         self.list.write_statements(self.list_entries(&request, &profile, by)).await.map_err(ClusterError::from)?;
         self.events.ingest_one(&customer, event, ParkedEventPolicy::Store).await?;
         Ok(pb::UpdateContactResponse {})

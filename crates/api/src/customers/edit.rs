@@ -2,7 +2,6 @@
 
 use baton_control::system::audit::AuditedCall;
 use baton_journey::annual_day::is_day;
-use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_model::profile::Profile;
@@ -39,7 +38,6 @@ impl CustomerService {
         customer: &CustomerId,
         by: &AuditActor,
     ) -> Result<(), RpcError> {
-        self.system.check_format(DataFormat::CONTACT_EDITS)?;
         let tags = parse_tags(edit)?;
         let identify = pb::Event {
             r#type: pb::EventType::Identify.into(),

@@ -1,10 +1,9 @@
 //! Lists erasures in the order of their slots, so a list continues across a split. A page token has the id after which
-//! the page begins, and one of the cluster's initial shards, which is all that earlier releases route by.
+//! the page begins, and one of the cluster's initial shards.
 
 use baton_consensus::group::GroupHandle;
 use baton_control::suppression::ListHasher;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::initial_slots;
 use baton_ports::errors::ClusterError;
@@ -74,9 +73,7 @@ impl CustomerService {
         self.forwarder.serve_on_shard_leader(shard, request, here, there).await
     }
 
-    /// Fails unless the cluster can erase customers.
     pub(super) fn erasure_view(&self) -> Result<ErasureView, RpcError> {
-        self.system.check_format(DataFormat::ERASURES)?;
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         Ok(ErasureView { hasher, list: self.list.group(), scrubs: self.system.topology().scrubs.clone() })
     }

@@ -172,7 +172,7 @@ impl CustomerService {
         let key = customer.id().clone();
         let read = move |rows: &dyn Records| inputs(rows, &key, u64::MAX, usize::MAX);
         let rows = self.customers.read_at(level, &id, read).await?.value;
-        // Earlier releases stored these refusals.
+        // Old timelines have these refusals as records, and they must not appear twice.
         let is_entry = |record: &&DecisionRecord| {
             matches!(record.verdict, DecisionOutcome::Entered(_) | DecisionOutcome::EntryRefused { .. })
         };

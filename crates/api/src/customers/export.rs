@@ -99,9 +99,7 @@ impl CustomerService {
             if is_known {
                 page.customer = Some(self.overview(request, customer).await?);
             }
-            if self.list.exists() {
-                page.suppressions = self.suppressions_of(&profile).await?;
-            }
+            page.suppressions = self.suppressions_of(&profile).await?;
         }
         page.next_page_token = next.map(|next| page::encode_token(&list, &next.encode())).unwrap_or_default();
         Ok(page)

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_customer::{Customer, CustomerCommand, MergeBatch, MergeCause, MergeStep, explain_merge_refusal};
-use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::QueryError;
@@ -38,7 +37,6 @@ impl CustomerService {
         let cause = MergeCause::Operator { by: by.owner()?, reason: validate_reason(request.reason)? };
         let secondary = CustomerId::new(request.from_customer_id.trim())
             .map_err(|error| invalid_field("from_customer_id", error))?;
-        self.system.check_format(DataFormat::MERGES)?;
         let known = self.customers.customer(&primary).await?;
         let identity = known.sections().identity;
         // The ids are equal if `customer_id` named an alias of the other.

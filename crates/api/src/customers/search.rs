@@ -231,7 +231,7 @@ fn list_name(request: &pb::SearchCustomersRequest) -> String {
     let pb::SearchCustomersRequest { text, trait_name, parked, messages, email_status, segment, tag, .. } = request;
     let pb::MessageSearch { journey, channel, state, id, .. } = messages.clone().unwrap_or_default();
     let has_messages = messages.is_some();
-    // Without these filters, the scope is the same as on nodes of earlier releases.
+    // Other nodes check the token too, so this text must stay the same during a rolling upgrade.
     let contact = format!("\0{email_status}\0{segment}\0{tag}");
     let contact = contact.trim_end_matches('\0');
     format!("search {text}\0{trait_name}\0{parked}\0{has_messages}\0{journey}\0{channel}\0{state}\0{id}{contact}")

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::customer_set::CustomerSet;
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::permission::CustomerRecipient;
 use baton_model::text_id::{CustomerId, SegmentId};
@@ -110,9 +109,6 @@ impl CustomerService {
         if request.trait_names.len() > TRAITS_MAX {
             return Err(invalid_field("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
         }
-        if !request.trait_names.is_empty() {
-            self.system.check_format(DataFormat::MEMBER_TRAITS)?;
-        }
         let initial_count = self.customers.system.topology().initial_shard_count();
         let after = sharded_list::cursor_from_token(&list, &request.page_token)?;
         let limit = page::size(request.page_size)?;
@@ -144,7 +140,6 @@ impl CustomerService {
         if !request.segment.is_empty() {
             return Err(invalid_field("segment", "set only one of `segment`, `list` and `group_id`").into());
         }
-        self.system.check_format(DataFormat::FAN_OUTS)?;
         Ok(MemberSource::Set(parse_customer_set(&request.list, &request.group_id)?))
     }
 

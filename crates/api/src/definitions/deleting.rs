@@ -48,8 +48,6 @@ impl DefinitionService {
         if !self.forwarder.may_forward() {
             return publish(dry_run).await;
         }
-        // A leader of an earlier release would ignore `prune`.
-        deadline.run(self.definitions.check_unused(Vec::new(), BTreeSet::new())).await??;
         let planned = publish(true).await?;
         let deleted: Vec<String> = planned.deleted.iter().map(|deleted| deleted.name.clone()).collect();
         let mut steps = Vec::new();

@@ -96,10 +96,8 @@ impl DefinitionService {
             .map_err(|error| invalid_field("template", error))?;
         let destination = known.as_ref().and_then(|known| self.list.destination(known.kind, &to, &Fields::new()));
         let recipient = match &destination {
-            Some(destination) if self.list.exists() => {
-                self.list.reference(&destination.address).await.map_err(ClusterError::from)?
-            }
-            _ => format!("{:?}", Masked(&to)),
+            Some(destination) => self.list.reference(&destination.address).await.map_err(ClusterError::from)?,
+            None => format!("{:?}", Masked(&to)),
         };
         let change = AuditChange {
             what: format!("{channel} to {recipient}"),

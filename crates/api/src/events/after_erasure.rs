@@ -3,7 +3,6 @@
 
 use baton_customer::{is_statement, opt_outs_in};
 use baton_model::erasure::{RetainedOptOut, RetainedState};
-use baton_model::format::DataFormat;
 use baton_model::profile::ALL_TOPICS;
 use baton_model::reason::ReasonCode;
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
@@ -48,7 +47,6 @@ impl LocalEvents {
         for StatedOptOut { index, customer, opt_outs } in stated {
             let outcome = &mut outcomes[index];
             if matches!(outcome, EventOutcome::Rejected { reason, .. } if reason.code == ReasonCode::Erased)
-                && self.customers.system.format() >= DataFormat::SUBSCRIBERS
                 && Box::pin(self.add_to_list(served, &customer, opt_outs)).await.is_err()
             {
                 *outcome = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };

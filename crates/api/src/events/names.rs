@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use baton_model::event::{Event, EventKind};
 use baton_model::event_names::{EventNames, NAMES_MAX};
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::EventName;
 use baton_model::value::EncodedFields;
@@ -86,7 +85,7 @@ impl NameCounter {
     pub(crate) async fn flush(&self, customers: &LocalCustomers) -> Option<u32> {
         let _storing = self.storing.write().await;
         let is_idle = self.pending().names.usage.is_empty();
-        if is_idle || customers.system.format() < DataFormat::EVENT_NAMES || customers.readiness.disk_is_low() {
+        if is_idle || customers.readiness.disk_is_low() {
             return None;
         }
         let PendingCounts { names, shard, .. } = std::mem::take(&mut *self.pending());

@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::format::DataFormat;
 use baton_model::identity::VISITOR_PREFIX;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
@@ -71,8 +70,7 @@ impl LocalEvents {
 
     fn may_have_plain_ids(&self) -> bool {
         let topology = self.customers.system.topology();
-        topology.format() >= Some(DataFormat::PERSONAL_OPT_OUTS)
-            && (!topology.merge.was_never_off || topology.restoration.is_some())
+        !topology.merge.was_never_off || topology.restoration.is_some()
     }
 
     async fn inherit(&self, served: &ServedShard, visitor: &CustomerId) -> Result<Option<EventOutcome>, RpcError> {

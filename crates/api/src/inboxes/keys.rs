@@ -11,7 +11,6 @@ use std::time::Duration;
 use baton_control::access::{NodeGatekeeper, hash};
 use baton_delivery::links::MessageLinks;
 use baton_model::access::{AccessError, KeyHash, Principal, Role};
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
 use baton_ports::clock::Clock;
@@ -46,8 +45,8 @@ pub(super) struct InboxGrant {
     pub(super) has_links: bool,
     /// Whether it may read and change the customer's subscriptions.
     pub(super) has_preferences: bool,
-    /// When it was issued, or else the earliest time at which it can have been. `None` below format 9.
-    pub(super) issued_at: Option<Timestamp>,
+    /// When it was issued, or else the earliest time at which it can have been.
+    pub(super) issued_at: Timestamp,
 }
 
 impl InboxKeys {
@@ -62,13 +61,11 @@ impl InboxKeys {
         let not_yet =
             || QueryError::FailedPrecondition { reason: "the cluster has no signing key yet: try again".to_owned() };
         let end = self.clock.wall_now().saturating_add(lifetime).unwrap_or(Timestamp::MAX);
-        let (kind, issuer) =
-            match issuer.filter(|_| self.links.system.check_format(DataFormat::ISSUED_INBOX_KEYS).is_ok()) {
-                Some(secret) => (ISSUED_KIND, hash(secret).0),
-                None => (KIND, Vec::new()),
-            };
-        let issued_at =
-            if self.has_issue_times() { format!("\0{}", self.clock.now().as_millisecond()) } else { String::new() };
+        let (kind, issuer) = match issuer {
+            Some(secret) => (ISSUED_KIND, hash(secret).0),
+            None => (KIND, Vec::new()),
+        };
+        let issued_at = format!("\0{}", self.clock.now().as_millisecond());
         let rights = if has_preferences { format!("\0{PREFERENCES_MARK}") } else { String::new() };
         let contents = [
             &issuer[..],
@@ -102,16 +99,9 @@ impl InboxKeys {
         };
         let mut texts = str::from_utf8(customer).map_err(|_| InboxKeyError::Unknown)?.split('\0');
         let customer = texts.next().and_then(|id| id.parse().ok()).ok_or(InboxKeyError::Unknown)?;
-        let earliest = from_millis(i64::from_be_bytes(*end))
-            .checked_sub(super::LIFETIME_MAX)
-            .ok()
-            .filter(|_| self.has_issue_times());
-        let issued_at = texts.next().and_then(|millis| millis.parse().ok()).map(from_millis).or(earliest);
+        let earliest = from_millis(i64::from_be_bytes(*end)).checked_sub(super::LIFETIME_MAX).unwrap_or(Timestamp::MIN);
+        let issued_at = texts.next().and_then(|millis| millis.parse().ok()).map_or(earliest, from_millis);
         let has_preferences = has_links && texts.next() == Some(PREFERENCES_MARK);
         Ok(InboxGrant { customer, has_links, has_preferences, issued_at })
-    }
-
-    fn has_issue_times(&self) -> bool {
-        self.links.system.format() >= DataFormat::PERSONAL_OPT_OUTS
     }
 }

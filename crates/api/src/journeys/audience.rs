@@ -16,7 +16,6 @@ use baton_control::system::topology::Topology;
 use baton_customer::{DecisionEnvironment, SegmentQuery};
 use baton_journey::journey::Journey;
 use baton_model::address::LookupAddress;
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::QueryError;
@@ -147,9 +146,6 @@ impl JourneyService {
             parse(request.get_ref(), &list, topology).map_err(RpcError::from)?;
         let shard = cursor.shard;
         let after = cursor.after.clone();
-        if !request.get_ref().files.is_empty() {
-            self.system.check_format(DataFormat::BROADCASTS).map_err(RpcError::from)?;
-        }
         let here = |request: pb::GetAudienceRequest| async move {
             let snapshot = self.snapshot_for(&request.files).await?;
             let AudiencePage { counts, after, .. } = match subject {
@@ -164,12 +160,6 @@ impl JourneyService {
             let mut all = from_token(found);
             for (counts, more) in all.iter_mut().zip(counts) {
                 add_counts(counts, more.into_iter().map(|(reason, sum)| count(reason, &sum)));
-            }
-            // Nodes of an earlier release drop the lists that they do not know, so these would be incomplete.
-            for (format, first) in [(DataFormat::CAMPAIGNS, MISSING), (DataFormat::COMPANY_DEFAULTS, ZONES)] {
-                if self.system.format() < format {
-                    all[first..].iter_mut().for_each(Vec::clear);
-                }
             }
             bound_zones(&mut all[ZONES]);
             let (searched_shards, progress) = cursor.advance(after);

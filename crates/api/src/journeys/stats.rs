@@ -9,7 +9,6 @@ use std::sync::Arc;
 use baton_jobs::results::participants::{AwaitedEvents, ParticipantCounts, selection};
 use baton_jobs::results::{experiments, verdicts};
 use baton_model::conversation::AGENT_REPLY_ID;
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{ChannelId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::QueryError;
@@ -83,12 +82,8 @@ impl JourneyService {
             JourneyServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).stats(request).await
         };
         let merge = |parts| Ok(sum(parts));
-        let mut sum = self.forwarder.query_all_leaders(deadline, request, here, there, merge).await?;
+        let sum = self.forwarder.query_all_leaders(deadline, request, here, there, merge).await?;
         check_size(sum.rows.len())?;
-        if self.system.format() < DataFormat::BROADCAST_REPORTS {
-            // Nodes of earlier releases leave this list empty.
-            sum.rows.iter_mut().for_each(|row| row.still_not_sent.clone_from(&row.not_sent));
-        }
         Ok(sum)
     }
 
@@ -98,12 +93,6 @@ impl JourneyService {
         request: &pb::StatsRequest,
     ) -> Result<pb::StatsResponse, RpcError> {
         let limit_experiments = request.limit_experiments;
-        let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
-        let is_newer = is_sliced || query.combined || limit_experiments;
-        self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
-        if query.by.mailbox {
-            self.system.check_format(DataFormat::BROADCAST_REPORTS)?;
-        }
         let library = self.definitions.newest();
         // Agents' replies are counted like a journey, but have no document.
         let published = query.journey.clone().filter(|id| id.as_str() != AGENT_REPLY_ID);

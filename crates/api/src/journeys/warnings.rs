@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest, OutdatedSteps, PublishConsequences};
-use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::deadline::CallDeadline;
@@ -19,10 +18,8 @@ impl JourneyService {
     /// What publishing would do, with all warnings.
     pub(crate) async fn dry_run(&self, mut request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
         request.dry_run = true;
-        if self.system.format() >= DataFormat::EVENT_NAMES {
-            request.received_names =
-                Box::pin(self.event_names(CallDeadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
-        }
+        request.received_names =
+            Box::pin(self.event_names(CallDeadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
         let mut report = Box::pin(self.definitions.apply(&request)).await?;
         self.count_outdated(&mut report.consequences).await;
         self.omit_finished_broadcasts(&mut report).await;

@@ -43,7 +43,7 @@ impl MessageService {
         let id = send.kind.channel.clone();
         let version = send.kind.version;
         let channel = self.definitions.run_blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
-        let Some(channel) = channel.map_err(QueryError::internal)?.filter(|_| self.list.exists()) else {
+        let Some(channel) = channel.map_err(QueryError::internal)? else {
             return Ok(());
         };
 
@@ -97,7 +97,7 @@ impl MessageService {
         report: &OutcomeReport,
         missing: QueryError,
     ) -> Result<(), QueryError> {
-        let Some(action) = action(None, report.status).filter(|_| self.list.exists()) else { return Err(missing) };
+        let Some(action) = action(None, report.status) else { return Err(missing) };
         let unavailable = |error| QueryError::unavailable(self.customers.shard_of(&report.customer), error);
         let id = self.list.hasher().map_err(unavailable)?.erasure_id(&report.customer);
         let customer = report.customer.clone();
@@ -145,7 +145,7 @@ impl MessageService {
         let statement = |written: &String| {
             Some(SuppressionStatement {
                 address: self.list.destination(ChannelKind::Email, written, &Fields::new())?.address,
-                action: action(None, report.status).filter(|_| self.list.exists())?,
+                action: action(None, report.status)?,
                 at: report.at,
                 id: format!("message {}", report.send),
                 by: "report".to_owned(),

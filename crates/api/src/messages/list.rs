@@ -4,7 +4,6 @@ use baton_actors::WaitingSendGroup;
 use baton_customer::SectionSet;
 use baton_governance::SendLedger;
 use baton_model::attempt_summary::AttemptSummary;
-use baton_model::format::DataFormat;
 use baton_model::ids::{SendId, ShardId};
 use baton_model::send::{MessageStatus, OutboundMessage, SendState};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
@@ -134,43 +133,25 @@ impl MessageService {
     }
 
     async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, QueryError> {
-        let initial_count = self.system.topology().initial_shard_count();
-        let by_id = move |view: &SendView| cursor_by_id(view, initial_count);
         let Some(customer) = &filter.customer else {
+            let initial_count = self.system.topology().initial_shard_count();
+            let by_id = |view: &SendView| cursor_by_id(view, initial_count);
             return Ok(truncate_to_page(self.scan_led_shards(&filter).await?, filter.limit, by_id));
         };
-        let by_time = match filter.after {
-            Some(MessageCursor::ByTime(..)) => true,
-            Some(MessageCursor::ById(..)) => false,
-            // Below this format, the shard's next leader might not understand a cursor by time.
-            None => self.system.topology().format() >= Some(DataFormat::MESSAGES_BY_TIME),
-        };
-        let sends = self.sends_of(customer, &filter, by_time).await?;
-        Ok(truncate_to_page(sends, filter.limit, |view| if by_time { cursor_by_time(view) } else { by_id(view) }))
+        Ok(truncate_to_page(self.sends_of(customer, &filter).await?, filter.limit, cursor_by_time))
     }
 
-    async fn sends_of(
-        &self,
-        customer: &CustomerId,
-        filter: &MessageFilter,
-        by_time: bool,
-    ) -> Result<Vec<SendView>, QueryError> {
+    async fn sends_of(&self, customer: &CustomerId, filter: &MessageFilter) -> Result<Vec<SendView>, QueryError> {
         let shard = self.customers.shard_of(customer);
         let id = customer.clone();
         let filter = filter.clone();
         let read = move |records: &dyn Records| {
             let Some(known) = load_customer_lazily(records, &id)? else { return Ok(None) };
             let mut sends = matching(known.sections().ledger, &filter);
-            if by_time {
-                sends.sort_unstable_by_key(|found| std::cmp::Reverse((found.send.decided_at, found.send.id)));
-            } else {
-                sends.sort_unstable_by_key(|found| found.send.id);
+            sends.sort_unstable_by_key(|found| std::cmp::Reverse((found.send.decided_at, found.send.id)));
+            if let Some(MessageCursor::ByTime(at, after)) = filter.after {
+                sends.retain(|ListedSend { send, .. }| (send.decided_at, send.id) < (at, after));
             }
-            sends.retain(|ListedSend { send, .. }| match &filter.after {
-                Some(MessageCursor::ByTime(at, after)) => (send.decided_at, send.id) < (*at, *after),
-                Some(MessageCursor::ById(_, _, after)) => send.id > *after,
-                None => true,
-            });
             sends.truncate(filter.limit + 1);
             load_views(records, shard, &id, sends).map(Some)
         };

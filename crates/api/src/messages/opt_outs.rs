@@ -1,12 +1,10 @@
-//! Records STOP and START for a phone number. They are stored in the suppression list, or below data format 8 in the
-//! system group, whose leader handles the calls.
+//! Records STOP and START for a phone number in the suppression list.
 
 use std::time::Duration;
 
 use baton_control::suppression::new_statement_id;
 use baton_control::suppression::statement_from_opt_out;
 use baton_governance::destination;
-use baton_model::format::DataFormat;
 use baton_model::opt_out::{NumberOptOut, OptOutNumber};
 use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement};
 use baton_model::taxonomy::ChannelKind;
@@ -16,7 +14,7 @@ use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{self, RequestError, check_workspace, invalid_field};
 use baton_rpc::status::RpcError;
-use baton_storage::records::{opt_out, opt_out_write};
+use baton_storage::records::opt_out;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -76,9 +74,6 @@ impl MessageService {
 
     async fn read_opt_out(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
         let of_system = self.read_from_system(number.clone()).await?;
-        if !self.list.exists() {
-            return Ok(of_system);
-        }
         self.list.catch_up().await?;
         let mut record = self.list.record(destination::international(number.kind(), number.digits())).await?;
         if let Some(stored) = of_system {
@@ -93,10 +88,6 @@ impl MessageService {
         request: OptOutRequest,
         actor: &AuditActor,
     ) -> Result<(NumberOptOut, bool), ClusterError> {
-        self.system.check_format(DataFormat::OPT_OUTS).map_err(ClusterError::refused)?;
-        if !self.list.exists() {
-            return self.write_to_system(request).await;
-        }
         let OptOutRequest { number, is_stopped, at, by, id } = request;
         let address = destination::international(number.kind(), number.digits());
         let action = SuppressionAction::from_keyword(is_stopped);
@@ -115,29 +106,9 @@ impl MessageService {
         Ok((stored.unwrap_or(stated), has_changed))
     }
 
+    /// Reads an opt-out that has not been migrated to the list yet.
     async fn read_from_system(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
         self.system.read(move |records| opt_out(records, &number)).await.map_err(ClusterError::unavailable)
-    }
-
-    async fn write_to_system(&self, request: OptOutRequest) -> Result<(NumberOptOut, bool), ClusterError> {
-        let OptOutRequest { number, is_stopped, at, by, .. } = request;
-        let mut writer = self.system.writer().await.map_err(ClusterError::unavailable)?;
-        if self.system.read_topology().await.map_err(ClusterError::unavailable)?.format()
-            >= Some(DataFormat::SUPPRESSION_LIST)
-        {
-            return Err(ClusterError::unavailable("the cluster's data format has just changed"));
-        }
-        let known = self.read_from_system(number.clone()).await?;
-        let now = self.clock.wall_now();
-        // Providers report times in whole seconds. A request without a time always wins, whichever node's clock dated
-        // the last one.
-        if let Some(later) = known.as_ref().filter(|known| at.is_some_and(|at| known.at.as_second() > at.as_second())) {
-            return Ok((later.clone(), false));
-        }
-        let stored = NumberOptOut { is_stopped, at: at.map_or(now, |at| at.min(now)), by: by.to_string() };
-        let version = writer.version();
-        writer.write(vec![opt_out_write(&number, &stored)], version).await.map_err(ClusterError::unavailable)?;
-        Ok((stored, known.is_some_and(|known| known.is_stopped) != is_stopped))
     }
 }
 

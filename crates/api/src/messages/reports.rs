@@ -2,7 +2,6 @@
 
 use baton_customer::{CustomerCommand, HistoryInput, was_attempted};
 use baton_delivery::reputation::ReputationStream;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
@@ -56,9 +55,6 @@ impl OutcomeReport {
 impl MessageService {
     /// Records a report about a send that was attempted. Repeating a report changes nothing.
     pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), QueryError> {
-        if matches!(report.status, MessageStatus::Undelivered | MessageStatus::Unsubscribed) {
-            self.system.check_format(DataFormat::PROVIDER_OUTCOMES)?;
-        }
         let known = match self.customers.customer(&report.customer).await {
             Err(missing @ QueryError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
             known => known?,
@@ -78,7 +74,7 @@ impl MessageService {
         let is_known = record.reached_at(status).is_some_and(|first| at.is_none_or(|at| first <= at));
         let aliases = known.sections().identity.aliases.iter().map(|alias| &alias.secondary);
         let link = link_name(&detail, &aliases.chain([known.id()]).collect::<Vec<_>>())
-            .filter(|_| status == MessageStatus::Clicked && self.system.format() >= DataFormat::ANALYTICS);
+            .filter(|_| status == MessageStatus::Clicked);
         let is_known = match link.filter(|_| is_known) {
             Some(link) => {
                 known.sections().enrolments.analytics.has_clicked(send, &link) && self.has_click(&report).await?

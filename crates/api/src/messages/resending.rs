@@ -2,7 +2,6 @@
 
 use baton_customer::replay::recover_enrolment_data;
 use baton_customer::{Customer, CustomerCommand, EnrolmentData, HistoryInput, RenderInputs};
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, Owner};
@@ -81,7 +80,6 @@ impl MessageService {
         let by = by.owner()?;
         let reason = validate_reason(reason)?;
         let new_send = send.for_resend(&request_id);
-        self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;
         let ledger = known.sections().ledger;
         let Some(record) = ledger.get(send) else {
@@ -108,7 +106,6 @@ impl MessageService {
         failed: OutboundMessage,
         by: Owner,
     ) -> Result<pb::RetryMessageResponse, QueryError> {
-        self.system.check_format(DataFormat::FAILED_RETRIES)?;
         let customer = known.id().clone();
         let last = known.sections().ledger.last_retry(failed.id).unwrap_or(failed);
         if last.may_arrive() {

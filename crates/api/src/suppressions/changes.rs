@@ -57,7 +57,6 @@ pub(super) struct LiftRequest {
 impl SuppressionService {
     /// Adds an entry, and returns whether it became active.
     pub(super) async fn add_entry(&self, entry: NewSuppression, by: &AuditActor) -> Result<bool, RpcError> {
-        self.check_list()?;
         let statements =
             self.statements(entry, &new_statement_id(), by).map_err(|message| invalid_field("address", message))?;
         self.audit_list("add", by, self.audit_changes(&statements).await?).await?;
@@ -67,7 +66,6 @@ impl SuppressionService {
     /// Lifts entries, and returns whether any was active.
     pub(super) async fn lift_entries(&self, request: LiftRequest) -> Result<bool, ClusterError> {
         let LiftRequest { address, cause, scope, customer, id, by, reason } = request;
-        self.check_list()?;
         self.list.catch_up().await?;
         let destinations = self.destinations(&address);
         let id = id.unwrap_or_else(new_statement_id);

@@ -2,7 +2,6 @@
 
 use baton_control::suppression::imports::{ImportEffect, UndoProgress};
 use baton_model::audit::AuditChange;
-use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_model::suppression::SuppressionScope;
 use baton_ports::errors::ClusterError;
@@ -24,7 +23,6 @@ impl SuppressionService {
         let pb::ImportSuppressionsRequest { workspace, suppressions, name, dry_run, .. } = request;
         check_workspace(workspace)?;
         let name = import_name(&name)?;
-        self.check_list()?;
         let mut response = pb::ImportSuppressionsResponse::default();
         let mut accepted = Vec::new();
         for (index, suppression) in (0..).zip(suppressions) {
@@ -60,7 +58,6 @@ impl SuppressionService {
         by: &AuditActor,
     ) -> Result<pb::UndoSuppressionImportResponse, RpcError> {
         check_workspace(request.workspace)?;
-        self.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         let name = import_name(&request.name)?;
         let reason = validate_reason(request.reason)?;
         let verb = format!("undo {name}");

@@ -55,7 +55,6 @@ impl SuppressionService {
         };
         let after = after.transpose()?;
         let limit = page::size(page_size)?;
-        self.check_list()?;
         if let Some(by) = exported_by {
             self.audit_list("export", by, Vec::new()).await?;
         }

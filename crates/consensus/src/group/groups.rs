@@ -294,10 +294,9 @@ impl RaftGroups {
         self.inner.may_lead.send_replace(allowed);
     }
 
-    /// Sets the bandwidth limit and compression of outgoing snapshots, including running transfers. Compression is
-    /// initially off, and needs every peer to support it.
-    pub fn configure_snapshot_transfers(&self, bytes_per_second: u64, compressed: bool) {
-        self.inner.snapshot_settings.set(bytes_per_second, compressed);
+    /// Sets the bandwidth limit of outgoing snapshots, including running transfers.
+    pub fn limit_snapshot_transfers(&self, bytes_per_second: u64) {
+        self.inner.snapshot_settings.set(bytes_per_second);
     }
 
     /// Returns how long `bytes` take at the bandwidth limit for snapshots.

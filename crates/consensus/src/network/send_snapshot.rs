@@ -5,7 +5,7 @@
 //! group at a time sends to a given peer.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use baton_model::ids::ReplicaId;
@@ -30,35 +30,23 @@ const PART_WAIT_MAX: Duration = Duration::from_mins(1);
 /// The slowest installation that the timeout allows for, measured in transferred bytes.
 const INSTALL_BYTES_PER_SECOND_MIN: u64 = 2 << 20;
 
-/// The settings for outgoing snapshots, shared by all groups of a node. A change applies from the next part on.
+/// The bandwidth limit of one snapshot transfer in bytes per second, shared by all groups of a node. A change applies
+/// from the next part on.
 #[derive(Debug, Clone)]
-pub(crate) struct SnapshotSendSettings(Arc<SharedSettings>);
-
-#[derive(Debug)]
-struct SharedSettings {
-    /// The bandwidth limit of one transfer.
-    bytes_per_second: AtomicU64,
-    /// Whether to compress chunks, which every peer must support.
-    compressed: AtomicBool,
-}
+pub(crate) struct SnapshotSendSettings(Arc<AtomicU64>);
 
 impl SnapshotSendSettings {
     pub(crate) fn new(bytes_per_second: u64) -> Self {
-        Self(Arc::new(SharedSettings { bytes_per_second: bytes_per_second.into(), compressed: false.into() }))
+        Self(Arc::new(bytes_per_second.into()))
     }
 
-    pub(crate) fn set(&self, bytes_per_second: u64, compressed: bool) {
-        self.0.bytes_per_second.store(bytes_per_second, Ordering::Relaxed);
-        self.0.compressed.store(compressed, Ordering::Relaxed);
+    pub(crate) fn set(&self, bytes_per_second: u64) {
+        self.0.store(bytes_per_second, Ordering::Relaxed);
     }
 
     /// Returns how long `bytes` take at the bandwidth limit.
     pub(crate) fn transfer_time(&self, bytes: usize) -> Duration {
-        Duration::from_micros(bytes as u64 * 1_000_000 / self.0.bytes_per_second.load(Ordering::Relaxed).max(1))
-    }
-
-    fn compress_if_enabled(&self, chunk: RowChunk) -> RowChunk {
-        if self.0.compressed.load(Ordering::Relaxed) { chunk.compressed() } else { chunk }
+        Duration::from_micros(bytes as u64 * 1_000_000 / self.0.load(Ordering::Relaxed).max(1))
     }
 }
 
@@ -85,9 +73,8 @@ pub(super) async fn send(
     let mut next_needed = 0;
     let mut sent = 0;
     loop {
-        let settings = peer.factory.snapshot_settings.clone();
         let pulled = peer.factory.readers.run(move || {
-            let chunk = chunks.next().map(|chunk| chunk.map(|chunk| settings.compress_if_enabled(chunk)));
+            let chunk = chunks.next().map(|chunk| chunk.map(RowChunk::compressed));
             (chunks, chunk)
         });
         let (rest, chunk) = pulled.await.map_err(|error| RaftCallError::Other(error.to_string()))?;

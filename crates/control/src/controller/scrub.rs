@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ShardId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -58,7 +57,7 @@ pub async fn schedule(
         let topology = system.topology();
         let now = clock.now();
         let is_recent = complete_at.is_some_and(|at| now.duration_since(at).abs() < IDLE_POLL_INTERVAL);
-        if system.format() < DataFormat::ERASURES || (is_recent && topology.scrubs.running().is_none()) {
+        if is_recent && topology.scrubs.running().is_none() {
             continue;
         }
         let unreachable = system.silent_nodes(&topology);

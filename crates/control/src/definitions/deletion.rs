@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use baton_journey::definitions::Definitions;
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::references::{DocumentKey, parse_document_key};
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::plural::counted;
 use baton_model::span::CalendarSpan;
@@ -40,7 +39,6 @@ impl DefinitionStore {
                 return Err(DefinitionsError::Refused { reason });
             }
             DeleteSelection::Prune => {
-                self.check_deletable().await?;
                 return Ok(before
                     .documents
                     .difference(&changes.iter().map(Document::name).collect())
@@ -50,7 +48,6 @@ impl DefinitionStore {
             }
             DeleteSelection::Named(named) => named,
         };
-        self.check_deletable().await?;
         let version = before.version;
         let mut deleted = BTreeSet::new();
         for (kind, id) in named {
@@ -78,8 +75,6 @@ impl DefinitionStore {
         deleted: Vec<String>,
         running: BTreeSet<(JourneyId, DefinitionsVersion)>,
     ) -> Result<(), DefinitionsError> {
-        self.check_deletable().await?;
-
         let mut deleted: Vec<DocumentKey> = deleted.iter().filter_map(|name| parse_document_key(name)).collect();
         deleted.retain(|(kind, _)| !matches!(kind, DocumentKind::Template | DocumentKind::Source | DocumentKind::Fit));
         if deleted.is_empty() {
@@ -144,18 +139,6 @@ impl DefinitionStore {
             }
             writer.write(writes, version).await.map_err(|error| unavailable(&error))?;
         }
-    }
-
-    async fn check_deletable(&self) -> Result<(), DefinitionsError> {
-        if self.format().await.map_err(|error| unavailable(&error))? >= DataFormat::DELETED_DOCUMENTS {
-            return Ok(());
-        }
-        let needed = DataFormat::DELETED_DOCUMENTS;
-        Err(DefinitionsError::Refused {
-            reason: format!(
-                "deleting documents requires data format {needed}: upgrade all nodes and remove `cluster.format_max`"
-            ),
-        })
     }
 }
 

@@ -7,7 +7,7 @@ use baton_ports::errors::DocumentDiagnostic;
 use baton_templates::TemplateCompileError;
 
 /// Returns the errors that block a publish. Errors that the published version already has (`known`) are tolerated in
-/// unchanged templates, because whatever an earlier release accepted must keep working.
+/// unchanged templates, because a document that was once accepted must keep working.
 pub(super) fn template_faults(
     errors: &[TemplateCompileError],
     known: &[TemplateCompileError],

@@ -97,8 +97,7 @@ impl DefinitionStore {
             revision.compile(&|names| archive.named_documents(names, version).map_err(|error| unavailable(&error)))
         };
         let (mut compiled, affected_documents) = run_blocking_locked(&guard, compile).await??;
-        let format = self.format().await.map_err(|error| unavailable(&error))?;
-        check_changes(&compiled, before, &affected_documents, &changed, format)?;
+        check_changes(&compiled, before, &affected_documents, &changed, self.system.format())?;
 
         let now = self.clock.now();
         let definitions = Arc::make_mut(&mut compiled.definitions);
@@ -109,10 +108,8 @@ impl DefinitionStore {
             .filter(|(kind, _)| request.exit && *kind == DocumentKind::Journey)
             .map(|(_, id)| id.clone())
             .collect();
-        if format >= DataFormat::CAMPAIGNS {
-            let cancelled = states::advance(definitions, before, request, &deleted, now);
-            exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
-        }
+        let cancelled = states::advance(definitions, before, request, &deleted, now);
+        exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
         let states = states::rows(before, definitions);
         check_live_documents(&changed, definitions, before, now).map_err(|errors| invalid(&errors))?;
 

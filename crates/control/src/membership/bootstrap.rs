@@ -85,7 +85,7 @@ fn initialise_with_token(
     let init_settings = InitSettings {
         nodes: request.nodes.max(1),
         token_hash: hash(&token),
-        token: (config.cluster.format_max >= DataFormat::JOIN_TOKEN.0).then(|| StoredJoinToken(token.0.clone())),
+        token: Some(StoredJoinToken(token.0.clone())),
         by: request.by.clone(),
         closed: config.tls.is_on(),
     };

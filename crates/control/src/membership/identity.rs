@@ -206,7 +206,7 @@ pub struct InitSettings {
     pub nodes: u32,
     /// The hash of the join token.
     pub token_hash: String,
-    /// The token itself, if the data format supports storing it.
+    /// The token itself. The first four data formats stored only its hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<StoredJoinToken>,
     /// The caller who initialised the cluster, for the audit log.

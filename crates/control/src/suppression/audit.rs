@@ -57,9 +57,7 @@ impl SuppressionList {
 
     /// Replaces the references in entries by their addresses, as far as this node's copy has them.
     pub async fn resolve(&self, mut entries: Vec<AuditRecord>) -> Result<Vec<AuditRecord>, SuppressionError> {
-        if !self.exists()
-            || entries.iter().flat_map(|entry| &entry.changes).all(|change| find_reference(&change.what).is_none())
-        {
+        if entries.iter().flat_map(|entry| &entry.changes).all(|change| find_reference(&change.what).is_none()) {
             return Ok(entries);
         }
         let resolved = self.read(move |records, _| {

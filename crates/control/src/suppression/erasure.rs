@@ -7,7 +7,6 @@
 use baton_governance::destination;
 use baton_model::confirmation::{SIGN_UP_PREFIX, normalise_mailbox};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::suppression::{
     CanonicalAddress, DestinationAddress, SuppressionAction, SuppressionEntry, SuppressionStatement,
@@ -81,13 +80,12 @@ impl SuppressionList {
     /// them.
     pub async fn erase(&self, tombstones: Vec<Tombstone>, shared: Vec<u128>) -> Result<(), SuppressionError> {
         self.catch_up().await?;
-        let marks_addresses = self.system.format() >= DataFormat::SUBSCRIBERS;
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
             for tombstone in &tombstones {
                 for address in &tombstone.addresses {
                     let record = rows::record(records, ListKey(address.key))?;
-                    if marks_addresses && address.is_current && tombstone.expiry.is_none() {
+                    if address.is_current && tombstone.expiry.is_none() {
                         changes.push(vec![SuppressionChange::MarkErased(ListKey(address.key))]);
                     }
                     let is_missing = |RetainedOptOut { cause, scope, at }: &&RetainedOptOut| {

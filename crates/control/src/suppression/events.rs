@@ -72,7 +72,7 @@ impl SuppressionList {
         let relevant = events.iter().enumerate().flat_map(|(index, IngestEvent { customer, event })| {
             subject(event).map(move |subject| RelevantEvent { index, customer: customer.clone(), subject })
         });
-        relevant.filter(|_| self.exists()).collect()
+        relevant.collect()
     }
 
     /// Updates the list for events that one shard has applied. On failure, their results become `Unknown`.

@@ -204,33 +204,31 @@ impl SuppressionList {
     async fn confirm_copy(&self, group: &GroupHandle, for_list: bool) -> CopyStatus {
         let requested_at = Instant::now();
         let (response, is_from_leader) = match LeaderLocation::for_group(group) {
-            LeaderLocation::Local => (Some(self.confirmation(for_list).await), false),
+            LeaderLocation::Local => (self.confirmation(for_list).await, false),
             LeaderLocation::Remote(address) => confirm(&self.peers, &address, for_list, AGE_MAX)
                 .await
-                .map_or((Some(GroupConfirmation::default()), false), |response| (response, true)),
-            LeaderLocation::Unknown => (Some(GroupConfirmation::default()), false),
+                .map_or((GroupConfirmation::default(), false), |response| (response, true)),
+            LeaderLocation::Unknown => (GroupConfirmation::default(), false),
         };
-        let lacks_quorum = is_from_leader && response.as_ref().is_some_and(|response| !response.has_quorum);
+        let lacks_quorum = is_from_leader && !response.has_quorum;
         self.leader_lacks_quorum[usize::from(for_list)].store(lacks_quorum, Ordering::Relaxed);
         let as_of = match response {
-            Some(GroupConfirmation { index: None, .. }) if self.any_node_sees_leader(group, for_list).await => None,
-            Some(GroupConfirmation { index: None, .. }) if self.was_ever_complete(group) => {
+            GroupConfirmation { index: None, .. } if self.any_node_sees_leader(group, for_list).await => None,
+            GroupConfirmation { index: None, .. } if self.was_ever_complete(group) => {
                 return CopyStatus::WithoutQuorum;
             }
-            Some(GroupConfirmation { index: None, .. }) => None,
+            GroupConfirmation { index: None, .. } => None,
             // The state that matters for sending equals the leader's, so unapplied entries, such as a catalog, need not
             // be awaited.
-            Some(GroupConfirmation { digest, .. }) if !for_list && self.has_digest(digest) => {
+            GroupConfirmation { digest, .. } if !for_list && self.has_digest(digest) => {
                 return CopyStatus::Current(requested_at);
             }
-            Some(GroupConfirmation { index, .. }) => {
+            GroupConfirmation { index, .. } => {
                 let reached = timeout(STEP_TIMEOUT, group.applied().wait_for(|applied| *applied >= index))
                     .await
                     .is_ok_and(|it| it.is_ok());
                 reached.then_some(requested_at)
             }
-            // A leader of the previous release does not support confirmations, so fall back on its heartbeats.
-            None => group.fresh_as_of().await,
         };
         match as_of {
             Some(as_of) if for_list || self.system.refresh().await.is_ok() => CopyStatus::Current(as_of),
@@ -251,14 +249,14 @@ impl SuppressionList {
             !self.was_ever_complete(&group) && (group.applied().borrow().is_none() || group.has_quorum())
         };
         // This includes a list that is about to be created, or the node would be ready for a moment and then not.
-        self.exists() && self.freshness.borrow().as_of.is_none() && self.group().is_none_or(is_arriving)
+        self.freshness.borrow().as_of.is_none() && self.group().is_none_or(is_arriving)
     }
 
     /// Returns the nodes that respond but have no current copy, such as a new one that is still receiving the list.
     pub async fn nodes_behind(&self) -> Vec<NodeId> {
         let topology = self.system.topology();
         let poll = async |node: &NodeRecord| {
-            let response = confirm(&self.peers, &node.peer_address, true, 2 * STEP_TIMEOUT).await.ok()??;
+            let response = confirm(&self.peers, &node.peer_address, true, 2 * STEP_TIMEOUT).await.ok()?;
             (!response.is_current).then_some(node.node)
         };
         let responses = topology.current_nodes().filter(|_| topology.list_group.is_some()).map(poll);
@@ -286,7 +284,7 @@ impl SuppressionList {
         let others = topology.nodes.values().filter(|node| node.node != self.system.node());
         let responses =
             join_all(others.map(|node| confirm(&self.peers, &node.peer_address, for_list, STEP_TIMEOUT))).await;
-        responses.into_iter().flatten().flatten().any(|response| response.has_quorum)
+        responses.into_iter().flatten().any(|response| response.has_quorum)
     }
 }
 

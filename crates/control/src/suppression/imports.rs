@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use baton_model::format::DataFormat;
 use baton_model::suppression::{ImportId, SuppressionAction, SuppressionStatement};
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, SuppressionEffect};
 
@@ -52,11 +51,10 @@ impl SuppressionList {
         let (effects, erased) = self.forecast_import(statements.clone(), import).await?;
         if !dry_run {
             let hasher = self.hasher()?;
-            let is_tracked = self.system.format() >= DataFormat::CONTACT_IMPORTS;
             let changes = statements.into_iter().map(|statement| hasher.change(statement)).zip(erased);
             let changes = changes.map(|(change, is_erased)| if is_erased { conceal(change) } else { change });
             let changes = changes.map(|change| match change {
-                SuppressionChange::State { key, national, statement } if is_tracked => {
+                SuppressionChange::State { key, national, statement } => {
                     SuppressionChange::Import { key, national, statement, import: import.0 }
                 }
                 change => change,

@@ -1,6 +1,6 @@
-//! Migrates opt-outs into the suppression list after an upgrade to data format 8, or a restore of an older backup.
+//! Migrates opt-outs into the suppression list from a store or a backup of a data format below 8.
 //!
-//! Older formats store the phone numbers that replied STOP in the system group (the Raft group for cluster-wide state),
+//! Those formats store the phone numbers that replied STOP in the system group (the Raft group for cluster-wide state),
 //! and bounces, complaints, unsubscribes by link and push tokens in customers' profiles.
 //!
 //! Each *statement* (a change to the list) keeps its original time, so copying it again, or after a newer one, changes
@@ -13,16 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_governance::destination;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::opt_out::{NumberOptOut, OptOutNumber};
-use baton_model::permission::RecipientSuppressions;
-use baton_model::profile::Profile;
 use baton_model::suppression::{
-    DestinationAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope,
-    SuppressionStatement,
+    DestinationAddress, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope, SuppressionStatement,
 };
-use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
+use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::{ReplicaPort, read_rows_ahead};
 use baton_storage::records::suppression_list::{self as rows, ListGroup, TokenOwner};
@@ -87,38 +83,6 @@ impl SuppressionList {
                 }
             }
         }
-    }
-
-    /// Copies a customer's opt-outs to the `new` address when support corrects it. Only needed below format 9, where a
-    /// profile does not record former addresses.
-    pub async fn copy_to_corrected(
-        &self,
-        kind: ChannelKind,
-        profile: &Profile,
-        new: &str,
-    ) -> Result<(), SuppressionError> {
-        let new = self
-            .destination(kind, new, &profile.country_traits())
-            .filter(|_| self.system.format() < DataFormat::PERSONAL_OPT_OUTS);
-        let Some(new) = new else { return Ok(()) };
-        self.catch_up().await?;
-        let old = self.listed(vec![self.addresses_of(&Channel::placeholder(kind), profile)]).await?;
-        let copy = |SuppressionEntry { cause, scope, at, id, by, .. }| SuppressionStatement {
-            address: new.address.clone(),
-            action: if scope == SuppressionScope::Everything && cause == SuppressionCause::Stop {
-                SuppressionAction::Suppress(SuppressionCause::Unsubscribe, SuppressionScope::Marketing)
-            } else if scope == SuppressionScope::Everything {
-                SuppressionAction::Suppress(cause, SuppressionScope::Marketing)
-            } else {
-                SuppressionAction::Suppress(cause, scope)
-            },
-            at: Some(at),
-            id,
-            by,
-            detail: "copied from the customer's previous address".to_owned(),
-        };
-        let copies = old.iter().flat_map(RecipientSuppressions::personal_entries).cloned().map(copy).collect();
-        self.write_statements(copies).await.map(drop)
     }
 
     /// Builds a phone number's record from the opt-outs that are still in the system group.

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -52,7 +51,6 @@ impl SystemGroup {
 
     /// Checks that `address` leads to `node`. The leader also stores it.
     pub async fn accept_address(&self, node: NodeId, address: &str) -> Result<(), ClusterError> {
-        self.check_format(DataFormat::ADDRESS_CHANGES).map_err(ClusterError::refused)?;
         let topology = self.topology();
         if let Some(other) = topology.nodes.values().find(|other| other.node != node && other.peer_address == address) {
             return Err(ClusterError::refused(format!(

@@ -7,7 +7,6 @@ use std::time::Duration;
 use baton_config::ClusterConfig;
 use baton_model::access::Keyring;
 use baton_model::audit::AuditChange;
-use baton_model::format::DataFormat;
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_storage::records::merges;
@@ -83,22 +82,19 @@ impl SystemGroup {
             .next_audit_entry(AuditedCall { action: "init".to_owned(), by: init.by.clone() }, changes.into())
             .await
             .map_err(read_failed)?;
-        let link_key = (settings.format_max >= DataFormat::LINK_KEY.0).then(|| link_key_write(&link_key::generate()));
         let token = init.token.clone().map(|token| join_token_write(&JoinTokenRecord { token: token.0 }));
         let secured_keyring = init.closed.then(|| keyring_write(&Keyring { is_secured: true, ..Keyring::default() }));
         let merge = MergeSettings {
             mode: settings.merge,
-            subscribers: Some(settings.merge_subscribers)
-                .filter(|_| settings.format_max >= DataFormat::SUBSCRIBERS.0)
-                .unwrap_or_default(),
-            was_never_off: settings.merge != MergeMode::Off && settings.format_max >= DataFormat::PERSONAL_OPT_OUTS.0,
+            subscribers: settings.merge_subscribers,
+            was_never_off: settings.merge != MergeMode::Off,
             ..MergeSettings::default()
         };
         let merge = merge.is_enabled().then(|| merges::settings_write(&merge));
-        let secrets = link_key.into_iter().chain(token).chain(secured_keyring);
-        let rows = [cluster_write(&record), node_write(&first)]
+        let rows = [cluster_write(&record), node_write(&first), link_key_write(&link_key::generate())]
             .into_iter()
-            .chain(secrets)
+            .chain(token)
+            .chain(secured_keyring)
             .chain(merge)
             .chain([audit_write(&entry)]);
         let version = writer.version();

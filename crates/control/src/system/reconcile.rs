@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use baton_consensus::group::GroupHandle;
 use baton_consensus::type_config::MemberLocation;
-use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_placement::layout::ClusterLayout;
 use baton_placement::operation::LAG_ENTRIES_MAX;
@@ -76,10 +75,7 @@ impl SystemGroup {
             self.refresh().await?;
         }
         let topology = self.topology();
-        if topology.list_group.is_none()
-            && !topology.shards.is_empty()
-            && topology.format() >= Some(DataFormat::SUPPRESSION_LIST)
-        {
+        if topology.list_group.is_none() && !topology.shards.is_empty() {
             self.create_suppression_list().await?;
         }
         Ok(())
@@ -91,7 +87,7 @@ impl SystemGroup {
         let mut writer = self.writer().await?;
         let topology = self.read_topology().await?;
         if topology.list_group.is_none() {
-            // This check stays valid, because under the new format no more opt-outs are written to the system group.
+            // This check stays valid, because no more opt-outs are written to the system group.
             let lacks_opt_outs = !self.read(|records| opt_outs(records, None, 1)).await?.is_empty();
             let initial_voters = topology.current_nodes().cloned().collect();
             let group = ListGroup { initial_voters, first: self.group().replica_id(), lacks_opt_outs };

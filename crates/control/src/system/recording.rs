@@ -5,7 +5,6 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use baton_model::audit::AuditChange;
-use baton_model::format::DataFormat;
 use baton_model::time::from_millis;
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::system::{self, SystemWrite};
@@ -70,17 +69,12 @@ impl SystemGroup {
 
     /// Stores a successful run of a job.
     pub async fn record_job_run(&self, job: &str, instance: &str, occasion: &str) -> Result<(), ClusterError> {
-        self.check_format(DataFormat::JOB_RUNS).map_err(ClusterError::refused)?;
         let run = pb::JobRun { job: job.to_owned(), instance: instance.to_owned(), occasion: occasion.to_owned() };
         self.record(Record::JobRun(run)).await
     }
 
-    /// Ends a console session on every node. During an upgrade this does nothing, because earlier releases would ignore
-    /// it.
+    /// Ends a console session on every node.
     pub async fn end_session(&self, id: u64, expires_at: Timestamp) -> Result<(), ClusterError> {
-        if self.format() < DataFormat::ENDED_SESSIONS {
-            return Ok(());
-        }
         self.record(Record::EndedSession(pb::EndedSession { id, expiry_unix_ms: expires_at.as_millisecond() })).await
     }
 

@@ -65,7 +65,7 @@ pub struct Topology {
     pub keyring: Keyring,
     /// The Raft group of the suppression list. It is created after the shards.
     pub list_group: Option<ListGroup>,
-    /// The record of the cluster's restore, if it was restored under data format 8 or later.
+    /// The record of the cluster's restore, if it was restored. Restores below data format 8 left none.
     pub restoration: Option<RestoreState>,
     /// What the cluster was restored from.
     pub restore_source: RestoreSource,

@@ -7,7 +7,6 @@ use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::conversation::SURVEY_ANSWER;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::MessageStatus;
 use baton_model::suppression::CanonicalAddress;
@@ -131,7 +130,7 @@ impl ProviderCallbacks {
             return Ok(Some(outcome));
         }
         // The customer may have forwarded the email, so the sender does not speak for them.
-        self.ingest_unverified(&customer, reply, event).await
+        self.ingest_unverified(&customer, reply, event).await.map(Some)
     }
 
     /// Gives an email to the person in its `Reply-To`, where a contact form names its visitor. Anyone can type a
@@ -146,30 +145,24 @@ impl ProviderCallbacks {
         let named = InboundReply { from: address.clone(), ..reply.clone() };
         let holders = AddressHolders(holders(&self.list, &self.calls, &sender(&named, ChannelKind::Email)).await?);
         match retry(|| self.calls.resolve(&holders)).await? {
-            Some(owner) => {
-                Ok(self.ingest_unverified(&owner.id, reply, &event).await?.ok_or(UnmatchedReason::OldFormat))
-            }
+            Some(owner) => self.ingest_unverified(&owner.id, reply, &event).await.map(Ok),
             None => self.ingest_from_unknown_sender(&named, ChannelKind::Email, event, age).await,
         }
     }
 
-    /// Returns `None` if the data format has no unverified messages.
     async fn ingest_unverified(
         &self,
         customer: &CustomerId,
         reply: &InboundReply,
         event: &Event,
-    ) -> Result<Option<ReplyIngestion>, InternalCallError> {
-        if self.links.system.format() < DataFormat::RECEIVED_MESSAGES {
-            return Ok(None);
-        }
+    ) -> Result<ReplyIngestion, InternalCallError> {
         let unverified = Event {
             name: UNVERIFIED_MESSAGE_RECEIVED.parse().expect("the event name is a valid constant"),
             historical: true,
             properties: event.properties.with("from", Value::from(reply.from.as_str())),
             ..event.clone()
         };
-        self.ingest(customer, unverified).await.map(Some)
+        self.ingest(customer, unverified).await
     }
 
     /// Gives a reply to the holder of its address who has most likely written it. A keyword goes to all of them.

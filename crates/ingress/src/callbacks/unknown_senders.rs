@@ -6,7 +6,6 @@ use std::sync::{Mutex, PoisonError};
 use baton_api::internal_client::InternalCallError;
 use baton_model::address::AddressKind;
 use baton_model::event::Event;
-use baton_model::format::DataFormat;
 use baton_model::identity::{MATCHED_BY, SUBSCRIBER_PREFIX};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -45,9 +44,6 @@ impl ProviderCallbacks {
     ) -> Result<Result<ReplyIngestion, UnmatchedReason>, InternalCallError> {
         if reply.is_automatic {
             return Ok(Err(UnmatchedReason::AutomaticSender));
-        }
-        if self.links.system.format() < DataFormat::RECEIVED_MESSAGES {
-            return Ok(Err(UnmatchedReason::OldFormat));
         }
         if age == ItemAge::Earlier {
             return Ok(Err(UnmatchedReason::MovedEmail));

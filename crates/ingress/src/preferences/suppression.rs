@@ -30,8 +30,7 @@ impl CustomerPreferences {
     /// Returns the address that received the link. Older links do not contain it, so the customer's email address is
     /// assumed.
     pub(super) fn address(&self, target: &UnsubscribeTarget, known: &CustomerContactState) -> Option<CanonicalAddress> {
-        let email =
-            known.traits.get("email").and_then(Value::as_str).filter(|_| target.send.is_none() && self.list.exists());
+        let email = known.traits.get("email").and_then(Value::as_str).filter(|_| target.send.is_none());
         target
             .address
             .clone()
@@ -147,7 +146,7 @@ impl CustomerPreferences {
                 && entry.cause != SuppressionCause::Unsubscribe
                 && !matches!(entry.scope, SuppressionScope::Topic(_))
         };
-        self.list.exists() && self.list.record(address).await.is_ok_and(|record| record.entries.iter().any(blocks))
+        self.list.record(address).await.is_ok_and(|record| record.entries.iter().any(blocks))
     }
 
     /// Writes a change to the suppression list. For a selection of topics, only the `differing` ones are written.
@@ -202,7 +201,7 @@ impl CustomerPreferences {
     /// The address that had the link, and the customer's own.
     fn addresses(&self, target: &UnsubscribeTarget, known: &CustomerContactState) -> BTreeSet<CanonicalAddress> {
         let all = self.own_addresses(known).chain(target.address.clone());
-        all.filter(|address| address.kind != ChannelKind::Chat && self.list.exists()).collect()
+        all.filter(|address| address.kind != ChannelKind::Chat).collect()
     }
 
     /// The customer's email address and phone number.

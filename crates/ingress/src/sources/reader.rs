@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use baton_api::sources::activity::LocalPartitionState;
 use baton_api::sources::batch::SourceBatch;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::source::{
     PartitionId, PartitionProgress, PartitionWatermark, RecordLoss, RecordStamp, ReplayPin, ResolvedCustomers,
@@ -174,7 +173,7 @@ impl PartitionReader {
             tracing::error!(%source, partition, records, "the broker removed records before they were read");
             progress.next = extent.start;
             progress.loss = loss(records);
-        } else if progress.mark.is_none() && progress.next > extent.start && self.writes_marks() {
+        } else if progress.mark.is_none() && progress.next > extent.start {
             progress.mark = self.sample(progress.next - 1).await?.map(|record| PartitionWatermark::after(None, record));
         }
         Ok(progress)
@@ -190,10 +189,6 @@ impl PartitionReader {
 
     async fn sample(&self, from: u64) -> Result<Option<RecordStamp>, String> {
         self.reading.broker.sample(&self.reading.topic.name, self.id.number, from).await.map_err(|error| error.0)
-    }
-
-    fn writes_marks(&self) -> bool {
-        self.sources().customers.system.format() >= DataFormat::SOURCE_IDENTITIES
     }
 
     /// Processes one batch from the front of `waiting`, and returns the remaining records.
@@ -213,7 +208,7 @@ impl PartitionReader {
         let mut pin = pin.unwrap_or(ReplayPin { until: batch.end(), version, found: ResolvedCustomers::new() });
         batch.resolve_customers(&sources.calls, &mut pin.found).await?;
         open.rows.progress.pin = Some(pin);
-        open.rows.progress.mark = batch.mark(open.rows.progress.mark).filter(|_| self.writes_marks());
+        open.rows.progress.mark = batch.mark(open.rows.progress.mark);
         self.store(open).await?;
         while let Err(problem) = sources.send(&mut batch).await {
             self.report_problem(Some(problem));

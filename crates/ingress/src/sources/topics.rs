@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_journey::definitions::Definitions;
-use baton_model::format::DataFormat;
 use baton_model::ids::Epoch;
 use baton_model::source::{PartitionId, RecordLoss};
 use baton_model::text_id::SourceId;
@@ -194,7 +193,7 @@ impl TopicReader {
     /// tell which are new.
     async fn initial_partition_count(&self, now: u32) -> Option<u32> {
         let system = &self.sources.customers.system;
-        if self.topic.start == StartPosition::Earliest || system.format() < DataFormat::JOB_RUNS {
+        if self.topic.start == StartPosition::Earliest {
             return Some(now);
         }
         let instance = format!("{} {}", self.source, self.topic.path());

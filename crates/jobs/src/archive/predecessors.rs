@@ -9,7 +9,6 @@ use baton_backup::ArchiveHead;
 use baton_backup::archive::ArchiveRound;
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
-use baton_model::format::DataFormat;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_model::time::saturating_add;
@@ -69,9 +68,6 @@ impl Archiver {
     /// only to cover a channel that has another switch.
     pub(super) async fn pause_sending(&self, archive: &str) -> Result<()> {
         let system = &self.customers.system;
-        if system.format() < DataFormat::ARCHIVE_PREDECESSORS {
-            return Ok(());
-        }
         let now = self.customers.clock.now();
         let channels = self.customers.definitions.newest().current().taxonomy.channels.clone();
         let mut scopes: Vec<_> = channels.into_keys().map(KillSwitchScope::Channel).collect();
@@ -111,9 +107,9 @@ impl Archiver {
     /// location.
     pub(super) async fn add_predecessors(&self, first: &mut ArchiveRound) -> Result<()> {
         let topology = self.customers.system.topology();
-        let restoration =
-            topology.restoration.as_ref().filter(|_| topology.format() >= Some(DataFormat::ARCHIVE_PREDECESSORS));
-        let Some(lineage) = restoration.map(|restoration| restoration.lineage.to_string()) else { return Ok(()) };
+        let Some(lineage) = topology.restoration.as_ref().map(|restoration| restoration.lineage.to_string()) else {
+            return Ok(());
+        };
         let source = topology.restore_source.archive.as_ref();
         for ArchiveHead { round, .. } in ArchiveHead::all_in(self.location().await?).await? {
             let restored = source.filter(|(address, _)| address.rsplit('/').next() == Some(&round.archive));

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use baton_backup::StoreDirectory;
 use baton_backup::archive::{AppendOutcome, ArchiveRound, ArchiveSchedule, ClusterArchive, RoundReport};
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
 use baton_storage::records::NodeRecord;
@@ -36,7 +35,6 @@ impl Archiver {
         while !system.may_archive() {
             sleep(POLL_EVERY).await;
         }
-        system.check_format(DataFormat::ARCHIVES)?;
         self.confirm(system.group()).await?;
         system.refresh().await?;
         let mut round = match self.stored_round().await? {
@@ -135,8 +133,7 @@ impl Archiver {
     async fn is_idle(&self, archive: &ClusterArchive, last: &ArchiveRound, next: &ArchiveRound) -> Result<bool> {
         let topology = self.customers.system.topology();
         // A scrub waits until the log is archived, and a split until its children are.
-        let may_skip = topology.format() >= Some(DataFormat::ARCHIVE_PREDECESSORS)
-            && topology.scrubs.running().is_none()
+        let may_skip = topology.scrubs.running().is_none()
             && topology.running_splits().next().is_none()
             && last.is_as_good_as(next);
         if !may_skip {
@@ -205,10 +202,8 @@ impl Archiver {
             if let Some(previous) = previous {
                 round.lineage.clone_from(&previous.lineage);
                 round.predecessors.clone_from(&previous.predecessors);
-                if self.customers.system.format() >= DataFormat::ARCHIVE_PREDECESSORS {
-                    // Its last round could not be stored there.
-                    round.predecessors.insert(previous.archive.clone(), previous.number.saturating_sub(1));
-                }
+                // Its last round could not be stored there.
+                round.predecessors.insert(previous.archive.clone(), previous.number.saturating_sub(1));
             } else {
                 self.add_predecessors(&mut round).await?;
             }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use baton_control::system::audit::AuditedCall;
 use baton_model::access::{AccessError, Principal};
 use baton_model::feed::{CHANGE_TYPES, FeedCursor, FeedCursorError};
-use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
@@ -35,9 +34,6 @@ impl ChangeFeed {
     /// Registers a consumer, or changes its settings.
     pub async fn create(&self, request: pb::CreateConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
         let settings = self.parse(&request)?;
-        if settings.key.is_some() {
-            self.customers.system.check_format(DataFormat::CONSUMER_OPTIONS)?;
-        }
         let _lock = self.progress.consumers_lock.lock().await;
         let all = self.consumers().await?;
         let known = all.iter().find(|known| known.settings.name == settings.name);
@@ -75,8 +71,7 @@ impl ChangeFeed {
         let _lock = self.progress.consumers_lock.lock().await;
         let mut record = self.consumer(&request.name).await?;
         self.audit("feed reset", by, &record.settings).await?;
-        let begins_at_restore = self.customers.system.format() >= DataFormat::CONSUMER_OPTIONS
-            && self.is_from_before_restore(&record.cursor).await?;
+        let begins_at_restore = self.is_from_before_restore(&record.cursor).await?;
         let mode = if begins_at_restore { FeedMode::OpenAtStart } else { FeedMode::Open };
         self.restart(&mut record, !request.skip_snapshot, mode).await?;
         Ok(self.status(record).await)
@@ -140,7 +135,6 @@ impl ChangeFeed {
     }
 
     pub(super) async fn consumers(&self) -> Result<Vec<ConsumerRecord>, ClusterError> {
-        self.customers.system.check_format(DataFormat::FEED).map_err(ClusterError::refused)?;
         let mut all = self.read_list(rows::consumers).await?;
         all.retain(|consumer| consumer.expires_at.is_none_or(|at| self.customers.clock.wall_now() < at));
         Ok(all)

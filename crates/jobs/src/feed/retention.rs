@@ -43,9 +43,7 @@ impl ChangeFeed {
             let mut partitions: Vec<_> = self.customers.led().into_iter().map(Some).collect();
             partitions.extend(self.list.term().map(|_| None));
             for served in partitions {
-                if self.exists()
-                    && let Err(error) = self.trim(served.as_deref()).await
-                {
+                if let Err(error) = self.trim(served.as_deref()).await {
                     tracing::debug!(%error, "failed to delete old entries of the change feed; will retry");
                 }
             }

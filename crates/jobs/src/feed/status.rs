@@ -28,9 +28,6 @@ const BEHIND_SECONDS: u64 = 15;
 impl ChangeFeed {
     /// The status of every consumer.
     pub async fn statuses(&self) -> Result<Vec<pb::Consumer>, ClusterError> {
-        if !self.exists() {
-            return Ok(Vec::new());
-        }
         Ok(join_all(self.consumers().await?.into_iter().map(|record| self.status(record))).await)
     }
 

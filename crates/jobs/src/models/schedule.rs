@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use baton_control::definitions::requests::{ApplyRequest, DeleteSelection};
 use baton_journey::document::DocumentKind;
-use baton_model::format::DataFormat;
 use baton_model::text_id::FitId;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
@@ -40,7 +39,8 @@ impl ModelFitter {
         let system = &self.customers.system;
         [
             Job::scheduled("guardrails", system, POLL_EVERY, self, Self::guard_occasion, Self::check_all_guardrails),
-            Job::scheduled("model-fits", system, POLL_EVERY, self, Self::fit_occasion, Self::fit_all),
+            // Observation windows end by the day, so models are fitted when a day begins.
+            Job::scheduled("model-fits", system, POLL_EVERY, self, |this| Some(today(&this.customers)), Self::fit_all),
         ]
     }
 
@@ -49,11 +49,6 @@ impl ModelFitter {
             |model: &LearnedModel<'_>| model.split().is_some_and(|split| !split.adaptation.guardrails.is_empty());
         let period = self.customers.clock.now().as_second() / GUARD_EVERY.as_secs();
         LearnedModel::all(self.store().newest().current()).iter().any(is_guarded).then(|| period.to_string())
-    }
-
-    /// Observation windows end by the day, so models are fitted when a day begins.
-    fn fit_occasion(&self) -> Option<String> {
-        (self.customers.system.format() >= DataFormat::LEARNING).then(|| today(&self.customers))
     }
 
     async fn check_all_guardrails(self: Arc<Self>) -> Result<(), String> {

@@ -1,7 +1,6 @@
 //! What operators change about a sync: pause, resume, resync, confirm and abandon.
 
 use baton_control::system::audit::AuditedCall;
-use baton_model::format::DataFormat;
 use baton_model::sync::{BrakeState, ExternalList, SyncBrake};
 use baton_model::text_id::SyncId;
 use baton_ports::errors::ClusterError;
@@ -38,7 +37,6 @@ impl SyncRunner {
         request: pb::ControlSyncRequest,
         by: &AuditActor,
     ) -> Result<pb::ControlSyncResponse, RpcError> {
-        self.system.check_format(DataFormat::FEED)?;
         let id = SyncId::new(&request.sync).map_err(|error| invalid_field("sync", error))?;
         let may_be_unknown = match control {
             SyncCommand::Pause => request.unpublished,

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use baton_control::suppression::ListHasher;
-use baton_model::format::DataFormat;
 use baton_model::sync::{BrakeState, ExternalList};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -62,7 +61,6 @@ impl SyncRunner {
 
     /// A page of the members whose latest change was refused.
     pub async fn refused(&self, request: pb::ListRefusedRequest) -> Result<pb::ListRefusedResponse, RpcError> {
-        self.system.check_format(DataFormat::FEED)?;
         let name = format!("refused {}", request.sync);
         let limit = page::size(request.page_size)?;
         let after = page::decode_token(&name, &request.page_token)?.unwrap_or_default();

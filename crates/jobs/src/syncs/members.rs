@@ -33,13 +33,12 @@ impl SyncRunner {
     /// Sends a query for this revision of the sync, and applies the suppression list.
     pub(super) async fn query(&self, list: &SyncedList, query: SyncQuery) -> Result<SyncMembers, String> {
         let Some(sync) = list.rules().cloned() else { return Ok(SyncMembers::default()) };
-        let with_second_key = self.feed.exists()
-            && self
-                .providers
-                .accounts
-                .get(&sync.target.provider)
-                .and_then(|known| known.account.recipe.list.as_ref())
-                .is_some_and(|recipe| recipe.both_addresses);
+        let with_second_key = self
+            .providers
+            .accounts
+            .get(&sync.target.provider)
+            .and_then(|known| known.account.recipe.list.as_ref())
+            .is_some_and(|recipe| recipe.both_addresses);
         let query = SyncQuery {
             sync: sync.id.to_string(),
             digest: sync.digest.to_string(),

@@ -9,16 +9,14 @@ use std::time::Duration;
 use baton_control::suppression::ListHasher;
 use baton_journey::sync::EVERY;
 use baton_model::sync::{BrakeState, EditEffect, ExternalList};
-use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::syncs::{self as rows, SyncedListRecord};
-use baton_wire::pb::peer::v1::SyncQuery;
 use jiff::Timestamp;
 use tokio::time::Instant;
 
-use super::plan::{AttemptKind, ChangeQueue, ListAction, MEMBERS_MAX, SyncCounts, SyncPlan, SyncPlanner};
+use super::plan::{AttemptKind, ChangeQueue, ListAction, MEMBERS_MAX, SyncCounts, SyncPlan};
 use super::sending::QueueBackOff;
 use super::tracking::HolderTracker;
 use super::{PassReport, SyncRunner, SyncedList, error_text};
@@ -121,25 +119,18 @@ impl SyncPass<'_> {
         }
         self.delete_holders().await?;
         self.resync_same_id_lists().await?;
-        let control = self.service.feed.exists().then(|| rows::control_write(self.target(), None));
-        self.write(control.into_iter().chain([rows::list_write(self.target(), None)]).collect::<Vec<_>>())
-            .await
-            .map(|()| true)
+        self.write([rows::control_write(self.target(), None), rows::list_write(self.target(), None)]).await?;
+        Ok(true)
     }
 
     /// Returns the pause before the next due pass; `None` while the segment is being built.
     async fn reconcile(&mut self) -> Result<Option<Duration>, String> {
-        let SyncRunner { system, progress, feed, .. } = self.service;
+        let SyncRunner { system, progress, .. } = self.service;
         let started = Instant::now();
         let now = system.now();
         let before = progress.update(self.target(), |report| report.clone());
         let every = self.list.sync.as_ref().map_or(EVERY.min(self.repeat_after()), |sync| sync.every);
-        let segment = self.list.sync.as_ref().map(|sync| sync.segment.clone());
-        let found = if feed.exists() {
-            self.plan(now, before.previews_planned < before.previews_requested).await?
-        } else {
-            self.plan_without_feed(now, before.segment != segment).await?
-        };
+        let found = self.plan(now, before.previews_planned < before.previews_requested).await?;
         let (mut plan, brake) = match found {
             PlanOutcome::Building => {
                 progress.update(self.target(), |report| report.checked_at = None);
@@ -163,7 +154,6 @@ impl SyncPass<'_> {
                 check_time: started.elapsed(),
                 revision: self.list.revision,
                 brake,
-                segment,
                 previews_planned: before.previews_requested,
                 ..report.clone()
             }
@@ -247,44 +237,11 @@ impl SyncPass<'_> {
         effect
     }
 
-    /// Below format 9 there are no holders, so each pass reads the whole segment, and there is no brake.
-    async fn plan_without_feed(&self, now: Timestamp, is_new_segment: bool) -> Result<PlanOutcome, String> {
-        let _turn = self.service.progress.planning.acquire().await;
-        let mut planner =
-            self.read(|records, _, target| SyncPlanner::for_all_keys(rows::members(records, target))).await?;
-        let mut without_consent = 0;
-        let mut invalid = 0;
-        for shard in self.shards() {
-            let mut next = Some(String::new());
-            while let Some(after) = next {
-                let page = self.service.query(&self.list, SyncQuery { shard, after, ..Default::default() }).await?;
-                if is_new_segment && page.is_building {
-                    return Ok(PlanOutcome::Building);
-                }
-                next = Some(page.next).filter(|next| !next.is_empty());
-                without_consent += page.without_consent;
-                invalid += page.invalid;
-                for member in page.members {
-                    planner.add_member(
-                        &member.key,
-                        &CustomerId::new(&member.customer).map_err(error_text)?,
-                        member.digest,
-                    );
-                }
-            }
-        }
-        let target = self.target().clone();
-        let mut plan = crate::blocking(move || planner.finish(&target, 0, 0, now)).await.map_err(error_text)?;
-        plan.counts.without_consent = without_consent;
-        plan.counts.invalid = invalid;
-        Ok(PlanOutcome::Plan(Box::new(plan), BrakeState::Open))
-    }
-
     /// Removals from a former list may have removed the same people from a current one, which therefore sends all its
     /// members again.
     async fn resync_same_id_lists(&self) -> Result<(), String> {
         for SyncedList { record, sync, .. } in &self.same_id_lists {
-            if sync.is_some() && self.service.feed.exists() {
+            if sync.is_some() {
                 self.service
                     .change_control(&record.target, |control| control.generation = crate::random())
                     .await

@@ -128,7 +128,6 @@ impl SyncRunner {
                 every: sync.map_or(EVERY, |sync| sync.every),
                 is_abandoned: report.is_abandoned,
                 requests: report.requests,
-                has_feed: self.feed.exists(),
             }
         })
     }
@@ -141,8 +140,6 @@ struct ListInstructions {
     every: Duration,
     is_abandoned: bool,
     requests: u64,
-    /// The first pass with the change feed records whose members they are, which erasures depend on.
-    has_feed: bool,
 }
 
 /// Publishes the syncs' statuses. Dropping it withdraws them, which happens when the node no longer leads.

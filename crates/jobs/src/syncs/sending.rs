@@ -244,7 +244,6 @@ impl SyncPass<'_> {
     ) -> Result<(), String> {
         let is_alone = included.len() == 1;
         let reason = redacted(outcome.reason());
-        let has_refusals = self.service.feed.exists();
         let mut results = Vec::new();
         for (sent, change) in included {
             let may_have_refusal = change.sent.is_some_and(|earlier| earlier.response != MemberResponse::Accepted);
@@ -258,7 +257,7 @@ impl SyncPass<'_> {
                 ProviderOutcome::Postponed { .. } => sent.state.is_none(),
                 _ => false,
             };
-            if has_refusals && (is_refused || (may_have_refusal && response == Some(MemberResponse::Accepted))) {
+            if is_refused || (may_have_refusal && response == Some(MemberResponse::Accepted)) {
                 results.push(rows::refusal_write(self.target(), &change.key, is_refused.then_some(&reason)));
             }
             results.push(rows::member_write(self.target(), &change.key, change.sent));
@@ -304,13 +303,10 @@ impl SyncPass<'_> {
         &self,
         changes: &[MemberChange],
     ) -> Result<BTreeMap<(CustomerId, String), (u64, Fields)>, String> {
-        let SyncRunner { system, providers, feed, .. } = self.service;
+        let SyncRunner { system, providers, .. } = self.service;
         if system.kill_switches(providers.clock.now()).iter().any(|switch| switch.scope == KillSwitchScope::Everything)
         {
             return Err("the kill switch for everything is on, so members are only removed".to_owned());
-        }
-        if !feed.exists() && self.same_id_lists.iter().any(|other| other.sync.is_none()) {
-            return Err("a former list has the same id, so nobody is added until that one is empty".to_owned());
         }
         let mut found = Vec::new();
         for query in

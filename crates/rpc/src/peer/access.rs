@@ -13,7 +13,6 @@ use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::time::timeout;
-use tonic::Code;
 
 use super::{PeerChannels, describe_status};
 
@@ -65,7 +64,6 @@ pub fn fetch_access_report<'a>(
         let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
         match timeout(time_limit, client.report_access(peers.request(pb::ReportAccessRequest { probe }))).await {
             Ok(Ok(report)) => Ok(from_pb(report.into_inner())),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => Err("it runs an earlier release".to_owned()),
             Ok(Err(status)) => Err(describe_status(&status)),
             Err(_) => Err(format!("no response within {time_limit:?}")),
         }

@@ -9,7 +9,6 @@ use baton_ports::attempts::{UnsettledAttempt, UnsettledOutcome};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use tokio::time::timeout;
-use tonic::Code;
 
 use super::channels::PeerChannels;
 
@@ -27,8 +26,6 @@ pub async fn fetch_unrecorded_attempts(
     request.set_timeout(time_limit);
     match timeout(time_limit, async { PeerServiceClient::new(channel).held_attempts(request).await }).await {
         Ok(Ok(response)) => Some(response.into_inner().attempts.into_iter().filter_map(from_pb).collect()),
-        // A release without this method keeps no such attempts.
-        Ok(Err(status)) if status.code() == Code::Unimplemented => Some(Vec::new()),
         Ok(Err(_)) | Err(_) => None,
     }
 }

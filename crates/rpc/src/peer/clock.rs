@@ -57,7 +57,7 @@ pub struct PeerReport {
     pub removed: bool,
     /// Whether the peer cannot connect to the caller, although it reaches a majority of the cluster.
     pub cannot_reach_caller: bool,
-    /// The peer's free space and replicas. `None` if it runs an earlier release.
+    /// The peer's free space and replicas, if it reports them.
     pub status: Option<NodeStatus>,
 }
 
@@ -88,7 +88,7 @@ pub async fn read_clock(
     }
     let led_shards = response.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
     let wall_clock = from_millis(response.unix_ms);
-    // A peer that reports no format (0) reads only the first.
+    // Builds of the first format reported none. They must be recognised, so that this node can refuse to join them.
     let format = DataFormat(response.format.max(1));
     let configured = response.configured.map(|pb::Configured { grpc_address, zone, capacity }| AdvertisedConfig {
         grpc_address,
@@ -102,7 +102,7 @@ pub async fn read_clock(
         configured,
         removed: response.removed,
         cannot_reach_caller: response.cannot_reach_caller,
-        status: response.status.map(|status| status_from_pb(status, response.declines_leads)),
+        status: response.status.map(status_from_pb),
     })
 }
 
@@ -142,16 +142,14 @@ pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
     }
 }
 
-fn status_from_pb(status: pb::NodeStatus, declines_leadership: bool) -> NodeStatus {
+fn status_from_pb(status: pb::NodeStatus) -> NodeStatus {
     let fitness = match status.fitness() {
-        pb::Fitness::Unspecified if declines_leadership => Fitness::Excluded,
         pb::Fitness::Unspecified | pb::Fitness::Fit => Fitness::Fit,
         pb::Fitness::Recovering => Fitness::Recovering,
         pb::Fitness::Degraded => Fitness::Degraded,
         pb::Fitness::Unfit => Fitness::Unfit,
         pb::Fitness::Excluded => Fitness::Excluded,
     };
-    let is_measured = status.fitness() != pb::Fitness::Unspecified;
     let links = status.round_trips_ms.into_iter().map(|(node, millis)| (NodeId(node), Duration::from_millis(millis)));
     let condition = NodeCondition {
         failure: status.failure,
@@ -174,7 +172,7 @@ fn status_from_pb(status: pb::NodeStatus, declines_leadership: bool) -> NodeStat
         replicas: replicas.collect(),
         fences: fences.collect(),
         fitness,
-        condition: is_measured.then_some(condition),
+        condition: Some(condition),
     }
 }
 

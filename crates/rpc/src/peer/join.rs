@@ -162,8 +162,7 @@ fn request_to_pb(request: JoinRequest) -> pb::JoinRequest {
 fn request_from_pb(request: pb::JoinRequest) -> JoinRequest {
     let pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format } = request;
     let shard_count = (shard_count != 0).then_some(shard_count);
-    // A node that reports no format (0) reads only the first.
-    let format = DataFormat(format.max(1));
+    let format = DataFormat(format);
     JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 

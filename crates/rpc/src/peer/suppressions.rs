@@ -10,7 +10,6 @@ use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
 use tokio::time::timeout;
-use tonic::Code;
 use tonic::codegen::Bytes;
 
 use super::{MESSAGE_BYTES_MAX, PeerChannels, describe_status};
@@ -36,7 +35,7 @@ pub fn confirm<'a>(
     address: &'a str,
     for_suppression_list: bool,
     time_limit: Duration,
-) -> BoxFuture<'a, Result<Option<GroupConfirmation>, String>> {
+) -> BoxFuture<'a, Result<GroupConfirmation, String>> {
     Box::pin(async move {
         let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
         match timeout(
@@ -47,9 +46,8 @@ pub fn confirm<'a>(
         {
             Ok(Ok(response)) => {
                 let pb::ConfirmResponse { index, digest, has_quorum, is_current } = response.into_inner();
-                Ok(Some(GroupConfirmation { index, digest, has_quorum, is_current }))
+                Ok(GroupConfirmation { index, digest, has_quorum, is_current })
             }
-            Ok(Err(status)) if status.code() == Code::Unimplemented => Ok(None),
             Ok(Err(status)) => Err(describe_status(&status)),
             Err(_) => Err(format!("no response within {time_limit:?}")),
         }

@@ -5,7 +5,6 @@ use baton_control::suppression::BY_ERASURE;
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::identity::IdentityStatus;
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::{ALL_TOPICS, Consent, Profile, Subscription};
@@ -110,7 +109,7 @@ impl CustomerService {
         at: Timestamp,
     ) -> Result<Vec<(u128, RetainedOptOut)>, RpcError> {
         let owns_addresses = !id.is_visitor() && profile.identity != IdentityStatus::Unverified;
-        if !owns_addresses || self.system.format() < DataFormat::SUBSCRIBERS {
+        if !owns_addresses {
             return Ok(Vec::new());
         }
         let hasher = self.list.hasher().map_err(ClusterError::from)?;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use baton_model::address::{AddressKind, LookupAddress, is_email};
 use baton_model::erasure::{RetainedState, RetentionExpiry, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
@@ -34,9 +33,6 @@ impl CustomerService {
         by: &AuditActor,
     ) -> Result<pb::EraseCustomerResponse, RpcError> {
         let mut response = pb::EraseCustomerResponse::default();
-        if self.system.format() < DataFormat::SUBSCRIBERS {
-            return Ok(response);
-        }
         let id = customer.clone();
         // A customer with unreadable rows must still be erasable.
         let profile =
@@ -87,7 +83,7 @@ impl CustomerService {
         let mark =
             |email: &LookupAddress| SuppressionChange::MarkErased(hasher.address(ChannelKind::Email, email.as_str()));
         let changes: Vec<_> = self.emails_of(profile).iter().map(mark).collect();
-        if !changes.is_empty() && self.system.format() >= DataFormat::SUBSCRIBERS {
+        if !changes.is_empty() {
             self.list.write(changes).await?;
         }
         Ok(())

@@ -1,7 +1,6 @@
 //! The filters of a list of contacts: by email status, segment and tag.
 
 use baton_customer::Customer;
-use baton_model::format::DataFormat;
 use baton_model::permission::EmailState;
 use baton_model::tags::{tag_text, tags};
 use baton_model::text_id::SegmentId;
@@ -59,10 +58,6 @@ impl CustomerService {
         };
         if let Some(segment) = &filter.segment {
             check_segment(&self.definitions.newest(), segment)?;
-        }
-        // A leader of an earlier release would ignore the filters.
-        if filter != ContactFilter::default() {
-            self.system.check_format(DataFormat::CONTACT_EDITS)?;
         }
         Ok(filter)
     }

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::format::DataFormat;
 use baton_model::text_id::{CustomerId, JourneyId, StepId};
 use baton_ports::errors::ClusterError;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
@@ -25,9 +24,6 @@ impl JourneyService {
         mut page: AudiencePage,
         mut request: pb::GetAudienceRequest,
     ) -> Result<AudiencePage, RpcError> {
-        if self.system.format() < DataFormat::SUBSCRIBERS {
-            return Ok(page);
-        }
         let recipients = std::mem::take(&mut page.recipients);
         let addresses = recipients.iter().map(|(_, address)| address.clone()).collect();
         let mut earlier = self.customer_service.find_all(addresses).await.map_err(ClusterError::unavailable)?;

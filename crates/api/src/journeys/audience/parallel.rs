@@ -4,7 +4,6 @@
 //! group by itself, which gives the first estimate soon.
 
 use baton_control::system::topology::Topology;
-use baton_model::format::DataFormat;
 use baton_rpc::page;
 use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
@@ -31,7 +30,7 @@ impl JourneyService {
     ) -> Result<Response<pb::Audience>, Status> {
         let shard_count = topology.initial_shard_count();
         let (mut open, first, found) = read_token(request.get_ref(), topology)?;
-        if first == 0 || self.system.format() < DataFormat::PARALLEL_COUNTS {
+        if first == 0 {
             return self.audience_of_one_shard(topology, request).await;
         }
         let (metadata, extensions, request) = request.into_parts();

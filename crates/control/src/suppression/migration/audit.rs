@@ -1,4 +1,4 @@
-//! Replaces the recipients' addresses that earlier releases wrote into the audit log with
+//! Replaces the recipients' addresses that the audit log has up to data format 8 with
 //! [references](super::super::audit) to the suppression list, from which they can be erased.
 
 use std::sync::Arc;

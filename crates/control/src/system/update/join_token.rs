@@ -1,6 +1,5 @@
 //! Rotates the secret token that a node needs to join the cluster.
 
-use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::join::JoinToken;
 use baton_storage::records::{JoinTokenRecord, cluster_write, join_token_write};
@@ -9,17 +8,14 @@ use super::{TopologyUpdate, refused};
 use crate::membership::join_secrets::hash;
 
 impl TopologyUpdate {
-    /// Replaces the join token, which invalidates the previous one. Older data formats store only its hash.
+    /// Replaces the join token, which invalidates the previous one.
     pub fn renew_join_token(&mut self, token: &JoinToken) -> Result<(), ClusterError> {
-        let can_store_token = self.topology.format() >= Some(DataFormat::JOIN_TOKEN);
         let Some(cluster) = &mut self.topology.cluster else {
             return Err(refused("the cluster is still being initialised".to_owned()));
         };
         cluster.token_hash = hash(token);
         self.writes.push(cluster_write(cluster));
-        if can_store_token {
-            self.writes.push(join_token_write(&JoinTokenRecord { token: token.0.clone() }));
-        }
+        self.writes.push(join_token_write(&JoinTokenRecord { token: token.0.clone() }));
         Ok(())
     }
 }

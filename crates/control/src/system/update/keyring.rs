@@ -1,7 +1,6 @@
 //! Updates the keyring, which holds the cluster's API keys and whether they are required.
 
 use baton_model::access::{Keyring, KeyringError};
-use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::keyring_write;
 
@@ -13,15 +12,8 @@ impl TopologyUpdate {
         &mut self,
         change: impl FnOnce(&mut Keyring) -> Result<T, KeyringError>,
     ) -> Result<T, ClusterError> {
-        match self.topology.format() {
-            None => return Err(ClusterError::unavailable("the cluster is still being initialised")),
-            Some(format) if format < DataFormat::KEYS => {
-                return Err(refused(format!(
-                    "the cluster uses data format {format}, which does not support API keys: upgrade all nodes and \
-                     remove `cluster.format_max`"
-                )));
-            }
-            Some(_) => {}
+        if self.topology.cluster.is_none() {
+            return Err(ClusterError::unavailable("the cluster is still being initialised"));
         }
         let changed = change(&mut self.topology.keyring).map_err(|error| refused(error.to_string()))?;
         self.writes.push(keyring_write(&self.topology.keyring));

@@ -1,7 +1,6 @@
 //! The key that signs links in messages, such as unsubscribe links. It is generated once, or restored from a backup
 //! before any message is sent.
 
-use baton_model::format::DataFormat;
 use baton_storage::records::{LinkKey, link_key_write};
 use ring::rand::{SecureRandom, SystemRandom};
 use sha2::{Digest, Sha256};
@@ -11,9 +10,9 @@ use super::TopologyUpdate;
 const SECRET_BYTES: usize = 32;
 
 impl TopologyUpdate {
-    /// Stores `generated` as the cluster's key, if it has none and its data format supports one.
+    /// Stores `generated` as the cluster's key, if it has none.
     pub(crate) fn ensure_link_key(&mut self, generated: LinkKey) {
-        if self.topology.format() >= Some(DataFormat::LINK_KEY) && self.topology.link_key.is_none() {
+        if self.topology.link_key.is_none() {
             self.put_link_key(generated);
         }
     }
@@ -21,7 +20,7 @@ impl TopologyUpdate {
     /// Adopts a backup's key, so that links in the old cluster's messages keep working. Only call this on a cluster
     /// without documents, which cannot have sent links signed with its own key.
     pub fn restore_link_key(&mut self, backed_up: LinkKey) {
-        if self.topology.format() >= Some(DataFormat::LINK_KEY) && self.topology.link_key.as_ref() != Some(&backed_up) {
+        if self.topology.link_key.as_ref() != Some(&backed_up) {
             self.put_link_key(backed_up);
         }
     }

@@ -4,7 +4,6 @@
 //! *releases* the shard, it stays in a *catch-up*: it stores events without deciding them, and sends nothing.
 
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
-use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::time::saturating_add;
 use baton_placement::observed::RaftGroup;
@@ -47,10 +46,8 @@ impl TopologyUpdate {
                 "a majority of the replicas of shard {shard} is reachable, so it recovers by itself"
             )));
         }
-        if self.topology.format() < Some(DataFormat::REBUILDS) || self.topology.catch_up().is_some() {
-            return Err(refused(
-                "a shard cannot be rebuilt during an upgrade or a restore: restore a backup instead".to_owned(),
-            ));
+        if self.topology.catch_up().is_some() {
+            return Err(refused("a shard cannot be rebuilt during a restore: restore a backup instead".to_owned()));
         }
         let (lost, reachable): (Vec<_>, Vec<_>) = record
             .replicas

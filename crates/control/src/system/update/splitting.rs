@@ -3,7 +3,6 @@
 
 use std::cmp::Reverse;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
 use baton_placement::observed::{MoveTargetError, ObservedState};
@@ -62,10 +61,9 @@ impl Topology {
 impl TopologyUpdate {
     /// Queues the splits that `target` needs and returns them, including those already queued. Idempotent.
     pub fn request_splits(&mut self, target: SplitTarget, by: &str) -> Result<Vec<SplitRecord>, ClusterError> {
-        if self.topology.format() < Some(DataFormat::SPLITS) || self.topology.shards.is_empty() {
+        if self.topology.shards.is_empty() {
             return Err(refused(
-                "a shard cannot be split before all nodes have joined and are upgraded: see `baton cluster status`"
-                    .to_owned(),
+                "a shard cannot be split before all nodes have joined: see `baton cluster status`".to_owned(),
             ));
         }
         let mut open: Vec<_> =

@@ -52,7 +52,7 @@ fn cluster() -> TopologyUpdate {
         history_days: 1,
         records_days: 1,
         test_clock: None,
-        format: 1,
+        format: DataFormat::OLDEST.0,
     };
     let topology = Topology {
         cluster: Some(cluster),
@@ -312,19 +312,20 @@ fn retried_move_keeps_the_preferred_leadership() {
 #[test]
 fn format_is_raised_only_if_all_members_were_polled() {
     let mut update = cluster();
+    let next = DataFormat(DataFormat::OLDEST.0 + 1);
     let polled = |last: u64| (1..=last).map(NodeId).collect::<BTreeSet<_>>();
-    assert_refused(update.raise_format(DataFormat(2), &polled(3)), "membership has changed");
+    assert_refused(update.raise_format(next, &polled(3)), "membership has changed");
     assert_eq!(
         decision_settings(&update.topology, &baton_model::capabilities::Capabilities::default(), None).format,
-        DataFormat(1),
+        DataFormat::OLDEST,
         "decisions keep the format that all nodes can read"
     );
-    update.raise_format(DataFormat(2), &polled(4)).unwrap();
+    update.raise_format(next, &polled(4)).unwrap();
     assert_eq!(
         decision_settings(&update.topology, &baton_model::capabilities::Capabilities::default(), None).format,
-        DataFormat(2)
+        next
     );
-    assert_refused(update.raise_format(DataFormat(2), &polled(4)), "already uses data format 2");
+    assert_refused(update.raise_format(next, &polled(4)), "already uses data format");
 }
 
 #[test]

@@ -113,10 +113,9 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<ReadinessBlock
     let advice = match topology.balancer.paused_at(system.now()) {
         Some(_) => ", after `baton cluster resume-balancer`".to_owned(),
         None if is_moving => String::new(),
-        // A leader of the previous release replaces no node.
         None => format!(
-            ", but no move has started. If this persists, as it can during an upgrade, run \
-             `baton cluster decommission {old} --wait` and `baton cluster remove {old}`"
+            ", but no move has started. If this persists, run `baton cluster decommission {old} --wait` and \
+             `baton cluster remove {old}`"
         ),
     };
     let detail = format!("this node is replacing node {old}: {} still to be copied{advice}", counted(left, "replica"));

@@ -5,7 +5,6 @@
 //! continuous backup). A *rehearsal* is a trial restore whose catch-up never finishes.
 
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion};
 use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
 use baton_model::text_id::JourneyId;
@@ -56,7 +55,7 @@ impl TopologyUpdate {
     /// cluster was itself restored. An unfinished catch-up continues too, because the backup contains its stored
     /// events.
     pub fn inherit_restoration(&mut self, backed_up: RestoreState, version: DefinitionsVersion) {
-        if backed_up.unfinished_catch_up().is_some() && self.topology.format() >= Some(DataFormat::ARCHIVES) {
+        if backed_up.unfinished_catch_up().is_some() {
             self.set_restore_source(RestoreSource {
                 // A broadcast of this version may not have reached all customers yet.
                 unadopted_version: version,
@@ -112,7 +111,7 @@ impl TopologyUpdate {
             Some(_) if self.topology.restore_source.archive.is_some() && finish.drop_before.is_none() => Ok(()),
             Some((mut known, catch_up @ CatchUpPhase { finish: None, .. })) => {
                 known.catch_up = Some(CatchUpPhase { finish: Some(finish), ..catch_up });
-                if self.topology.format() >= Some(DataFormat::CONTINUED_JOURNEYS) && finish.drop_before.is_some() {
+                if finish.drop_before.is_some() {
                     known.releases.push(finish);
                     known.releases.drain(..known.releases.len().saturating_sub(RestoreState::RELEASES_MAX));
                 }
@@ -130,9 +129,7 @@ impl TopologyUpdate {
     }
 
     fn put_restoration(&mut self, restoration: RestoreState) {
-        if self.topology.format() >= Some(DataFormat::CATCH_UP)
-            && self.topology.restoration.as_ref() != Some(&restoration)
-        {
+        if self.topology.restoration.as_ref() != Some(&restoration) {
             self.writes.push(restoration_write(&restoration));
             self.topology.restoration = Some(restoration);
         }

@@ -11,7 +11,6 @@ use super::*;
 /// shard 1 on nodes 2 to 4.
 fn splittable_cluster() -> TopologyUpdate {
     let mut update = cluster();
-    update.topology.cluster.as_mut().unwrap().format = DataFormat::SPLITS.0;
     update.topology.slots = SlotTable::initial(2);
     update
 }
