@@ -21,7 +21,7 @@ pub(crate) async fn audit_support(
 }
 
 /// Audits one page of an export, on the node that received the call.
-pub(crate) async fn audit_export<Q>(
+pub async fn audit_export<Q>(
     system: &SystemGroup,
     request: &Request<Q>,
     action: &str,

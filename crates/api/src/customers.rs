@@ -5,7 +5,7 @@ pub mod addresses;
 mod contact;
 mod edit;
 mod erasing;
-pub(crate) mod erasures;
+pub mod erasures;
 mod expiry;
 mod explain;
 mod export;
@@ -45,8 +45,9 @@ use tonic::{Request, Response, Status};
 use crate::audit::{audit_export, audit_support};
 use crate::events::LocalEvents;
 
+/// Handles the calls about one customer, and searches for customers.
 #[derive(Clone)]
-pub(crate) struct CustomerService {
+pub struct CustomerService {
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) system: Arc<SystemGroup>,
     pub(crate) definitions: Arc<DefinitionStore>,

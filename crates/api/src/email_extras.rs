@@ -3,7 +3,8 @@
 use baton_ports::channel::{EmailAttachment, EmailExtras};
 use baton_wire::pb::v1 as pb;
 
-pub(crate) fn to_pb(extras: EmailExtras) -> Option<pb::EmailExtras> {
+/// Converts the extras of an email, if it has any.
+pub fn to_pb(extras: EmailExtras) -> Option<pb::EmailExtras> {
     let EmailExtras { cc, bcc, headers, attachments } =
         Some(extras).filter(|extras| *extras != EmailExtras::default())?;
     let file = |EmailAttachment { name, url, provider, .. }| pb::EmailAttachment { name, url, provider };
@@ -16,7 +17,7 @@ pub(crate) fn to_pb(extras: EmailExtras) -> Option<pb::EmailExtras> {
 }
 
 /// Converts the extras for a test message. Copies are dropped, because a test goes to one address only.
-pub(crate) fn for_test(pb::EmailExtras { headers, attachments, .. }: pb::EmailExtras) -> EmailExtras {
+pub fn for_test(pb::EmailExtras { headers, attachments, .. }: pb::EmailExtras) -> EmailExtras {
     let file = |pb::EmailAttachment { name, url, provider }| EmailAttachment {
         name,
         url,

@@ -2,7 +2,7 @@
 //! batches.
 
 mod after_erasure;
-pub(crate) mod labels;
+pub mod labels;
 pub mod names;
 mod plain_ids;
 pub(crate) mod single;

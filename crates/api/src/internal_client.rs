@@ -1,7 +1,7 @@
 //! The API for the node's own components that do not use gRPC, such as HTTP ingress. Calls are routed to shard leaders
 //! as on the public API, and ingested events are counted in this node's metrics.
 
-pub(crate) mod batcher;
+pub mod batcher;
 mod inboxes;
 mod messages;
 
@@ -29,21 +29,19 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tonic::{Code, Request, Status};
 
-use crate::cluster::ClusterService;
 use crate::customers::CustomerService;
 use crate::customers::addresses::{AddressHolders, INTERNAL_CALL_MAX};
 use crate::inboxes::InboxService;
 use crate::messages::MessageService;
 
 pub use crate::customers::subscribers::AddressOwner;
-pub use messages::SentMessage;
+pub use messages::{SentMessage, with_timeout};
 
 /// Calls the API in process, and forwards to the leader of the customer's shard where needed.
 pub struct InternalClient {
     pub(crate) customers: CustomerService,
     pub(crate) messages: MessageService,
     pub(crate) inboxes: InboxService,
-    pub(crate) cluster: ClusterService,
     pub(crate) events: EventRouter,
     pub(crate) observer: Arc<dyn RpcObserver>,
     pub(crate) addresses: LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, String>>,

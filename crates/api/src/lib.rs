@@ -1,49 +1,35 @@
-//! The gRPC services of a node, one module per service. Each method routes the call to the right node, parses the
-//! request, reads or writes, and builds the response.
+//! The gRPC services about customers, their events and their messages, one module per service. Each method routes the
+//! call to the right node, parses the request, reads or writes, and builds the response.
 //!
 //! [`NodeApi`] assembles the services. Each service keeps only the handles that it needs and builds its protobuf
-//! messages directly. Servers, forwarding, deadlines and the mapping from errors to gRPC statuses are in `baton-rpc`.
+//! messages directly. Servers, forwarding, deadlines and the mapping from errors to gRPC statuses are in `baton-rpc`,
+//! and the services that manage documents and the cluster are in `baton-management`.
 //!
-//! This crate must not depend on HTTP routing or on node startup.
+//! This crate must not depend on HTTP routing or on node startup. It has no unit tests, because they would compile all
+//! services again. `tests/parts` tests the logic that needs no node.
 
-mod access;
+// `cargo test --lib` ignores `test = false` in the manifest, so the crate is empty there instead.
+#![cfg(not(test))]
+
 mod approvals;
-mod audit;
-mod backups;
-mod broadcasts;
-mod catalogs;
-mod cluster;
-mod codes;
+pub mod audit;
 mod contacts;
 mod conversations;
 pub mod customers;
-mod definitions;
-mod drafts;
-mod email_extras;
+pub mod email_extras;
 pub mod events;
 mod fan_outs;
-mod feed;
-mod images;
 mod inboxes;
-mod insights;
 pub mod internal_client;
-mod journeys;
 mod led_shards;
-mod list_leader;
 pub mod messages;
-mod models;
-mod not_found;
-mod patch;
-mod peers;
-mod proposals;
-mod provider_template;
-mod replay;
-mod sample;
-mod scan_cursor;
+pub mod not_found;
+pub mod provider_template;
+pub mod replay;
+pub mod scan_cursor;
 mod services;
 pub mod sources;
 mod suppressions;
-mod syncs;
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -61,7 +47,7 @@ const DEBUG_SCAN_CUSTOMERS_MAX: usize = 200;
 
 /// Starts the budget of one page's scan. The returned function is called after each customer, and is true once the
 /// budget is used up.
-fn page_budget(clock: Arc<dyn Clock>) -> impl Fn() -> bool {
+pub fn page_budget(clock: Arc<dyn Clock>) -> impl Fn() -> bool {
     let began = clock.machine_now();
     let scanned = Cell::new(0);
     move || {

@@ -2,12 +2,12 @@
 //! customer goes to the leader of their shard, and other lists are merged from all leaders.
 
 mod bad_addresses;
-pub(crate) mod click_bursts;
-mod content;
-mod cursor;
+pub mod click_bursts;
+pub mod content;
+pub mod cursor;
 mod find;
 pub(crate) mod list;
-mod merge;
+pub mod merge;
 pub mod opt_outs;
 mod providers;
 mod report_origins;

@@ -3,14 +3,14 @@
 use baton_ports::channel::HostedTemplate;
 use baton_wire::pb::v1 as pb;
 
-pub(crate) fn to_pb(HostedTemplate { name, language, parameters, image, links }: HostedTemplate) -> pb::HeldTemplate {
+/// Converts a provider's template to protobuf.
+pub fn to_pb(HostedTemplate { name, language, parameters, image, links }: HostedTemplate) -> pb::HeldTemplate {
     let links = links.into_iter().collect();
     pb::HeldTemplate { name, language, parameters, image: image.unwrap_or_default(), links }
 }
 
-pub(crate) fn from_pb(
-    pb::HeldTemplate { name, language, parameters, image, links }: pb::HeldTemplate,
-) -> HostedTemplate {
+/// Converts a provider's template from protobuf.
+pub fn from_pb(pb::HeldTemplate { name, language, parameters, image, links }: pb::HeldTemplate) -> HostedTemplate {
     let image = Some(image).filter(|url| !url.is_empty());
     HostedTemplate { name, language, parameters, image, links: links.into_iter().collect() }
 }

@@ -13,18 +13,15 @@ use jiff::Timestamp;
 use crate::blocking;
 
 /// What a replay decided.
-pub(crate) struct ReplayedDecisions {
+pub struct ReplayedDecisions {
     /// The decision records, oldest first.
-    pub(crate) records: Vec<DecisionRecord>,
+    pub records: Vec<DecisionRecord>,
     /// The customer's first inputs have expired, so the replay started later.
-    pub(crate) is_truncated: bool,
+    pub is_truncated: bool,
 }
 
 /// Loads all retained inputs of a customer.
-pub(crate) async fn load_history(
-    customers: &LocalCustomers,
-    customer: &CustomerId,
-) -> Result<RecordedHistory, QueryError> {
+pub async fn load_history(customers: &LocalCustomers, customer: &CustomerId) -> Result<RecordedHistory, QueryError> {
     let id = customer.clone();
     let read = customers.read(customer, move |records| {
         if has_customer(records, &id)? { inputs(records, &id, u64::MAX, usize::MAX) } else { Ok(Vec::new()) }
@@ -37,7 +34,8 @@ pub(crate) async fn load_history(
     Ok(RecordedHistory { customer: customer.clone(), inputs: rows })
 }
 
-pub(crate) async fn replay_history(
+/// Replays a history under `documents`, up to `until`.
+pub async fn replay_history(
     customers: &LocalCustomers,
     recorded: RecordedHistory,
     documents: ReplayDocuments,

@@ -24,12 +24,9 @@ use baton_jobs::archive::Archiver;
 use baton_jobs::conversations::ConversationHealth;
 use baton_jobs::earlier_erasures::EarlierErasures;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
-use baton_jobs::feed::{ChangeFeed, FeedLeaderState};
-use baton_jobs::models::ModelFitter;
+use baton_jobs::feed::FeedLeaderState;
 use baton_jobs::rebuilds::ErasureReplay;
-use baton_jobs::review::Reviewer;
-use baton_jobs::syncs::{SyncProgress, SyncRunner};
-use baton_model::format::DataFormat;
+use baton_jobs::syncs::SyncProgress;
 use baton_ports::clock::Clock;
 use baton_ports::routing::Routing;
 use baton_rpc::events::router::EventRouter;
@@ -48,15 +45,9 @@ use baton_worker::shards::LocalShards;
 use tokio::sync::Mutex;
 use tokio::sync::mpsc::Receiver;
 
-use crate::access::AccessService;
-use crate::access::keys::KeyStore;
 use crate::approvals::ApprovalService;
-use crate::backups::BackupService;
-use crate::catalogs::CatalogService;
-use crate::cluster::ClusterService;
 use crate::customers::CustomerService;
 use crate::customers::merging::requests::Merger;
-use crate::definitions::DefinitionService;
 use crate::events::LocalEvents;
 use crate::events::names::NameCounter;
 use crate::events::warnings::EventWarnings;
@@ -64,15 +55,9 @@ use crate::fan_outs::runner::FanOutRunner;
 use crate::fan_outs::store::FanOutStore;
 use crate::inboxes::InboxService;
 use crate::inboxes::keys::InboxKeys;
-use crate::insights::InsightService;
 use crate::internal_client::InternalClient;
 use crate::internal_client::batcher::LookupBatcher;
-use crate::journeys::JourneyService;
-use crate::list_leader::ListLeaderForwarder;
 use crate::messages::MessageService;
-use crate::models::ModelService;
-use crate::peers::PeerService;
-use crate::proposals::ProposalService;
 use crate::sources::SourceService;
 use crate::sources::activity::SourceActivity;
 use crate::suppressions::SuppressionService;
@@ -95,14 +80,10 @@ pub struct NodeApi {
     pub vitals: Arc<NodeVitals>,
     pub incarnations: Arc<IncarnationTracker>,
     pub waits: Arc<OperationWaits>,
-    /// The plans that operators have seen.
-    pub plans: Arc<crate::cluster::plans::ShownPlans>,
     pub scrubber: Arc<Scrubber>,
     /// Writes the archive, if one is configured.
     pub archiver: Option<Arc<Archiver>>,
     pub test_clock: Option<Arc<TestClock>>,
-    pub stepping: Arc<Mutex<()>>,
-    pub reviewing: Arc<Mutex<()>>,
     pub sync_progress: Arc<SyncProgress>,
     pub feed_progress: Arc<FeedLeaderState>,
     pub conversations: Arc<ConversationHealth>,
@@ -132,7 +113,6 @@ impl NodeApi {
             customers: self.customers(port),
             messages: self.messages(port),
             inboxes: self.inboxes(port),
-            cluster: self.cluster(port),
             events: self.router(port),
             observer: Arc::clone(&self.observer),
         }
@@ -154,35 +134,22 @@ impl NodeApi {
                 merger.run(&mut *work.lock().await).await;
             }),
             Job::continuous("event-names", &counting, |(names, customers)| names.store_regularly(customers)),
-            Job::continuous("key-usage", &self.keys(), KeyStore::record_uses).on_controller(&self.system),
-            Arc::new(self.cluster(port)).check_job(),
             Arc::new(self.customers(port)).retention_job(),
             Arc::new(self.customers(port)).shortened_retention_job(),
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(EarlierErasures { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
-            self.reviewer().job(Box::new(self.proposals(port))),
-            self.syncs().job(runner),
             FanOutRunner::job(self.fan_outs(), self.internal_client()),
             Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
             Job::continuous("embeddings", &self.embeddings, EmbeddingsEndpoint::keep_checking),
         ];
-        jobs.extend(self.models(port).models.jobs());
-        jobs.extend(self.feed().jobs(runner));
         jobs.extend(self.archiver.iter().flat_map(|archiver| archiver.jobs(runner)));
         jobs
     }
 
-    fn forwarder(&self, port: PortKind) -> Forwarder {
+    /// Routes the calls that arrive on a port.
+    pub fn forwarder(&self, port: PortKind) -> Forwarder {
         Forwarder { routing: Arc::clone(&self.routing), peers: self.peers.clone(), port }
-    }
-
-    fn keys(&self) -> Arc<KeyStore> {
-        Arc::new(KeyStore {
-            system: Arc::clone(&self.system),
-            guard: Arc::clone(&self.guard),
-            peers: self.peers.clone(),
-        })
     }
 
     fn events(&self) -> Arc<LocalEvents> {
@@ -206,68 +173,12 @@ impl NodeApi {
         EventRouter { local: self.events(), forwarder: self.forwarder(port) }
     }
 
-    fn access(&self, port: PortKind) -> AccessService {
-        AccessService { keys: self.keys(), forwarder: self.forwarder(port) }
-    }
-
     fn approvals(&self, port: PortKind) -> ApprovalService {
         ApprovalService { customers: Arc::clone(&self.customers), forwarder: self.forwarder(port) }
     }
 
-    fn backups(&self, port: PortKind) -> BackupService {
-        BackupService {
-            has_archive: self.archiver.is_some(),
-            system: Arc::clone(&self.system),
-            shards: Arc::clone(&self.shards),
-            customers: Arc::clone(&self.customers),
-            names: Arc::clone(&self.names),
-            list: Arc::clone(&self.list),
-            definitions: Arc::clone(&self.definitions),
-            keys: self.keys(),
-            clock: Arc::clone(&self.clock),
-            forwarder: self.forwarder(port),
-        }
-    }
-
-    fn catalogs(&self, port: PortKind) -> CatalogService {
-        CatalogService {
-            system: Arc::clone(&self.system),
-            definitions: Arc::clone(&self.definitions),
-            readiness: Arc::clone(&self.readiness),
-            forwarder: self.forwarder(port),
-        }
-    }
-
-    fn cluster(&self, port: PortKind) -> ClusterService {
-        ClusterService {
-            system: Arc::clone(&self.system),
-            customers: Arc::clone(&self.customers),
-            definitions: Arc::clone(&self.definitions),
-            clock: Arc::clone(&self.clock),
-            readiness: Arc::clone(&self.readiness),
-            shards: Arc::clone(&self.shards),
-            list: Arc::clone(&self.list),
-            waits: Arc::clone(&self.waits),
-            syncs: Arc::clone(&self.sync_progress),
-            feed: Arc::clone(&self.feed_progress),
-            archiver: self.archiver.clone(),
-            conversations: Arc::clone(&self.conversations),
-            embeddings: Arc::clone(&self.embeddings),
-            plans: Arc::clone(&self.plans),
-            configured: self.configured.clone(),
-            vitals: Arc::clone(&self.vitals),
-            providers: Arc::clone(&self.providers),
-            warnings: Arc::clone(&self.warnings),
-            guard: Arc::clone(&self.guard),
-            test_clock: self.test_clock.clone(),
-            stepping: Arc::clone(&self.stepping),
-            config: Arc::clone(&self.config),
-            metrics: Arc::clone(&self.metrics),
-            forwarder: self.forwarder(port),
-        }
-    }
-
-    fn customers(&self, port: PortKind) -> CustomerService {
+    /// The customer service of a port.
+    pub fn customers(&self, port: PortKind) -> CustomerService {
         CustomerService {
             links: signed_links(&self.config),
             customers: Arc::clone(&self.customers),
@@ -277,23 +188,6 @@ impl NodeApi {
             list: Arc::clone(&self.list),
             waiting: Arc::clone(&self.providers.waiting),
             events: self.events(),
-            forwarder: self.forwarder(port),
-        }
-    }
-
-    fn definitions(&self, port: PortKind) -> DefinitionService {
-        DefinitionService {
-            customers: Arc::clone(&self.customers),
-            system: Arc::clone(&self.system),
-            definitions: Arc::clone(&self.definitions),
-            clock: Arc::clone(&self.clock),
-            readiness: Arc::clone(&self.readiness),
-            shards: Arc::clone(&self.shards),
-            journeys: self.journeys(PortKind::Public),
-            items: Arc::clone(&self.items),
-            links: self.links.clone(),
-            courier: self.courier.clone(),
-            list: Arc::clone(&self.list),
             forwarder: self.forwarder(port),
         }
     }
@@ -317,21 +211,6 @@ impl NodeApi {
         }
     }
 
-    fn journeys(&self, port: PortKind) -> JourneyService {
-        JourneyService {
-            customer_service: self.customers(port),
-            items: Arc::clone(&self.items),
-            links: self.links.clone(),
-            list: Arc::clone(&self.list),
-            names: Arc::clone(&self.names),
-            customers: Arc::clone(&self.customers),
-            system: Arc::clone(&self.system),
-            definitions: Arc::clone(&self.definitions),
-            clock: Arc::clone(&self.clock),
-            forwarder: self.forwarder(port),
-        }
-    }
-
     fn messages(&self, port: PortKind) -> MessageService {
         MessageService {
             clicks: Arc::clone(&self.clicks),
@@ -349,37 +228,9 @@ impl NodeApi {
         }
     }
 
-    fn models(&self, port: PortKind) -> ModelService {
-        // A fit queries all nodes, even for a call that was forwarded to this one.
-        let models = ModelFitter {
-            customers: Arc::clone(&self.customers),
-            forwarder: self.forwarder(PortKind::Public),
-            backend: Box::new(self.definitions(PortKind::Public)),
-            attempts: Mutex::default(),
-        };
-        ModelService {
-            publisher: self.definitions(port),
-            models: Arc::new(models),
-            embeddings: Arc::clone(&self.embeddings),
-        }
-    }
-
-    fn reviewer(&self) -> Reviewer {
-        Reviewer { customers: Arc::clone(&self.customers), reviewing: Arc::clone(&self.reviewing) }
-    }
-
-    fn proposals(&self, port: PortKind) -> ProposalService {
-        ProposalService {
-            publisher: self.definitions(port),
-            insights: InsightService(self.journeys(PortKind::Public)),
-            reviewer: self.reviewer(),
-        }
-    }
-
     fn sources(&self, port: PortKind) -> SourceService {
         SourceService {
             customers: Arc::clone(&self.customers),
-            system: Arc::clone(&self.system),
             definitions: Arc::clone(&self.definitions),
             clock: Arc::clone(&self.clock),
             credentials: Arc::clone(&self.credentials),
@@ -396,59 +247,6 @@ impl NodeApi {
             system: Arc::clone(&self.system),
             readiness: Arc::clone(&self.readiness),
             forwarder: self.forwarder(port),
-        }
-    }
-
-    fn list_leader(&self, port: PortKind) -> ListLeaderForwarder {
-        ListLeaderForwarder { list: Arc::clone(&self.list), forwarder: self.forwarder(port) }
-    }
-
-    fn feed(&self) -> ChangeFeed {
-        ChangeFeed {
-            customers: Arc::clone(&self.customers),
-            list: Arc::clone(&self.list),
-            providers: Arc::clone(&self.providers),
-            progress: Arc::clone(&self.feed_progress),
-            links: signed_links(&self.config),
-            metrics: Arc::clone(&self.metrics),
-            forwarder: self.forwarder(PortKind::Public),
-        }
-    }
-
-    fn syncs(&self) -> SyncRunner {
-        SyncRunner {
-            customers: Arc::clone(&self.customers),
-            system: Arc::clone(&self.system),
-            definitions: Arc::clone(&self.definitions),
-            providers: Arc::clone(&self.providers),
-            progress: Arc::clone(&self.sync_progress),
-            store: Arc::clone(&self.list),
-            default_country: self.config.delivery.default_country.clone(),
-            metrics: Arc::clone(&self.metrics),
-            feed: self.feed(),
-            forwarder: self.forwarder(PortKind::Public),
-        }
-    }
-
-    fn peer_service(&self, shutdown: tokio::sync::watch::Receiver<bool>) -> PeerService {
-        PeerService {
-            providers: Arc::clone(&self.providers),
-            inbox: Arc::clone(&self.inbox),
-            leadership: self.vitals.leadership.clone(),
-            customers: Arc::clone(&self.customers),
-            clock: Arc::clone(&self.clock),
-            incarnations: Arc::clone(&self.incarnations),
-            scrubber: Arc::clone(&self.scrubber),
-            archiver: self.archiver.clone(),
-            budgets: Arc::clone(&self.budgets),
-            keys: self.keys(),
-            definitions: self.definitions(PortKind::Peer),
-            merges: self.customers(PortKind::Peer),
-            syncs: self.syncs(),
-            format: DataFormat(self.config.cluster.format_max),
-            configured: self.configured.clone(),
-            forwarder: self.forwarder(PortKind::Peer),
-            shutdown,
         }
     }
 }

@@ -3,14 +3,13 @@
 pub mod activity;
 pub mod batch;
 mod dry_run;
-mod status;
+pub mod status;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::source_credentials::SourceCredentials;
-use baton_control::system::SystemGroup;
 use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
 use baton_model::text_id::SourceId;
@@ -35,7 +34,6 @@ const PEER_CALL_MAX: Duration = Duration::from_secs(2);
 
 pub(crate) struct SourceService {
     pub(crate) customers: Arc<LocalCustomers>,
-    pub(crate) system: Arc<SystemGroup>,
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) credentials: Arc<SourceCredentials>,

@@ -24,7 +24,6 @@ use baton_rpc::method;
 use baton_rpc::request::{
     RequestError, check_workspace, invalid_field, parse_optional_id, parse_optional_timestamp, validate_reason,
 };
-use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
 use baton_worker::health::readiness::NodeReadiness;

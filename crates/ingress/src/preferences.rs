@@ -160,7 +160,7 @@ impl CustomerPreferences {
         known: &CustomerContactState,
         in_effect: &TopicStatements,
     ) -> TopicPreferences {
-        let mut shown = choices(&target.topic, in_effect, self.definitions.newest().current());
+        let shown = choices(&target.topic, in_effect, self.definitions.newest().current());
         // After an erasure, nobody is left to send to, unless the person has signed up again.
         let is_erased =
             target.send.is_some() && known.traits.is_empty() && known.devices.is_empty() && target.address.is_some();

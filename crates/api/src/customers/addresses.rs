@@ -26,6 +26,7 @@ use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::address::Address as PbAddress;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use tonic::Status;
 
@@ -58,13 +59,15 @@ impl AddressHolders {
 
 impl CustomerService {
     /// Looks up any number of addresses, for this node's own use.
-    pub(crate) async fn find_all(&self, addresses: Vec<LookupAddress>) -> Result<Vec<AddressHolders>, String> {
-        let mut all = Vec::with_capacity(addresses.len());
-        for some in addresses.chunks(PAGE_SIZE_MAX) {
-            let found = self.holders(some, HolderFilter::default(), CallDeadline::after(INTERNAL_CALL_MAX)).await;
-            all.extend(found.map_err(|failure| Status::from(failure).message().to_owned())?);
-        }
-        Ok(all)
+    pub fn find_all(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<AddressHolders>, String>> {
+        Box::pin(async move {
+            let mut all = Vec::with_capacity(addresses.len());
+            for some in addresses.chunks(PAGE_SIZE_MAX) {
+                let found = self.holders(some, HolderFilter::default(), CallDeadline::after(INTERNAL_CALL_MAX)).await;
+                all.extend(found.map_err(|failure| Status::from(failure).message().to_owned())?);
+            }
+            Ok(all)
+        })
     }
 
     /// The holders of at most one page of addresses.

@@ -161,6 +161,6 @@ impl ErasureView {
 }
 
 /// Reads the `record` of an erasure.
-pub(crate) fn from_record(record: &str) -> Option<Tombstone> {
+pub fn from_record(record: &str) -> Option<Tombstone> {
     erasures::decode(&hex::decode(record).ok()?).ok()
 }

@@ -25,6 +25,7 @@ use baton_wire::pb::peer::v1 as peer;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use tonic::{Request, Response, Status};
 
@@ -69,33 +70,36 @@ impl CustomerService {
         Ok(Response::new(self.history_page(parts.await?.into_iter().map(Response::into_inner).collect())?))
     }
 
-    pub(crate) async fn history_part(&self, query: peer::HistoryQuery) -> Result<peer::HistoryPart, RpcError> {
-        if query.with_state {
-            self.list.catch_up().await.map_err(ClusterError::from)?;
-        }
-        let served = self.customers.served(ShardId(query.shard))?;
-        let now = self.clock.now();
-        let links = self.links.clone();
-        let list = std::sync::Arc::clone(&self.list);
-        let hasher = list.hasher().map_err(ClusterError::from)?;
-        let library = self.definitions.newest();
-        let read = move |records: &dyn Records| {
-            let reader = PartReader { records, query: &query, now, links: &links, hasher: &hasher, state: None };
-            let histories = match list.group().filter(|_| query.with_state) {
-                Some(group) => group.read_blocking(|list_records| {
-                    let state = Some(StateReader {
-                        list: &list,
-                        list_records,
-                        hasher: &hasher,
-                        taxonomy: &library.current().taxonomy,
-                    });
-                    PartReader { state, ..reader }.read()
-                })??,
-                None => reader.read()?,
+    /// Reads a page of histories from one shard that this node leads, for another node.
+    pub fn history_part(&self, query: peer::HistoryQuery) -> BoxFuture<'_, Result<peer::HistoryPart, RpcError>> {
+        Box::pin(async move {
+            if query.with_state {
+                self.list.catch_up().await.map_err(ClusterError::from)?;
+            }
+            let served = self.customers.served(ShardId(query.shard))?;
+            let now = self.clock.now();
+            let links = self.links.clone();
+            let list = std::sync::Arc::clone(&self.list);
+            let hasher = list.hasher().map_err(ClusterError::from)?;
+            let library = self.definitions.newest();
+            let read = move |records: &dyn Records| {
+                let reader = PartReader { records, query: &query, now, links: &links, hasher: &hasher, state: None };
+                let histories = match list.group().filter(|_| query.with_state) {
+                    Some(group) => group.read_blocking(|list_records| {
+                        let state = Some(StateReader {
+                            list: &list,
+                            list_records,
+                            hasher: &hasher,
+                            taxonomy: &library.current().taxonomy,
+                        });
+                        PartReader { state, ..reader }.read()
+                    })??,
+                    None => reader.read()?,
+                };
+                Ok(peer::HistoryPart { histories, backup: restored_backup_id(records)?.unwrap_or_default() })
             };
-            Ok(peer::HistoryPart { histories, backup: restored_backup_id(records)?.unwrap_or_default() })
-        };
-        Ok(served.scan(read).await?)
+            Ok(served.scan(read).await?)
+        })
     }
 
     fn history_page(&self, parts: Vec<peer::HistoryPart>) -> Result<pb::ReadHistoriesResponse, RpcError> {

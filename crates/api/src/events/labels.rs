@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use super::LocalEvents;
 
 /// A classifier with what it has learned.
-pub(crate) struct Labeller<'c> {
+pub struct Labeller<'c> {
     labelling: &'c LabellingConfig,
     /// The number of the fit, or 0.
     fit: u32,
@@ -29,16 +29,20 @@ pub(crate) struct Labeller<'c> {
 
 /// The labels of one text, and how they were found.
 #[derive(Default)]
-pub(crate) struct LabelResult {
-    pub(crate) labels: Vec<AssignedLabel>,
-    pub(crate) fit: u32,
+pub struct LabelResult {
+    /// The labels that apply.
+    pub labels: Vec<AssignedLabel>,
+    /// The number of the fit that assigned them, or 0.
+    pub fit: u32,
     /// The name of the model that embedded it.
-    pub(crate) model: Option<String>,
-    pub(crate) fallback: Option<EmbeddingsUnavailableError>,
+    pub model: Option<String>,
+    /// Why the text was labelled by its words instead of its embedding, if it was.
+    pub fallback: Option<EmbeddingsUnavailableError>,
 }
 
 impl<'c> Labeller<'c> {
-    pub(crate) async fn load(
+    /// Loads the fit of the classifier with this id, if it has one.
+    pub async fn load(
         store: &DefinitionStore,
         id: &str,
         labelling: &'c LabellingConfig,
@@ -48,7 +52,7 @@ impl<'c> Labeller<'c> {
     }
 
     /// Labels texts that arrived at `since`: by their embeddings if it can, and otherwise by their words.
-    pub(crate) async fn label(
+    pub async fn label(
         &self,
         texts: &[String],
         endpoint: Option<&EmbeddingsEndpoint>,

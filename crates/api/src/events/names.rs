@@ -61,7 +61,7 @@ impl NameCounter {
     }
 
     /// The counts in memory and in the shards that this node leads.
-    pub(crate) async fn local(&self, customers: &LocalCustomers) -> Result<EventNames, QueryError> {
+    pub async fn local(&self, customers: &LocalCustomers) -> Result<EventNames, QueryError> {
         let _reading = self.storing.read().await;
         let led = customers.led();
         let mut names = self.pending().names.clone();
@@ -82,7 +82,7 @@ impl NameCounter {
     }
 
     /// Stores the pending counts, and returns the size of the row if it was written.
-    pub(crate) async fn flush(&self, customers: &LocalCustomers) -> Option<u32> {
+    pub async fn flush(&self, customers: &LocalCustomers) -> Option<u32> {
         let _storing = self.storing.write().await;
         let is_idle = self.pending().names.usage.is_empty();
         if is_idle || customers.readiness.disk_is_low() {

@@ -17,7 +17,7 @@ use jiff::Timestamp;
 /// The most distinct warnings that are kept, which is more than an operator fixes at once. Beyond it, the oldest
 /// warning of the most common reason is evicted, so that the paths which a scanner tries do not push out other
 /// warnings.
-const WARNINGS_MAX: usize = 50;
+pub const WARNINGS_MAX: usize = 50;
 
 /// A warning quotes untrusted input, so its field and its message are each cut to one line of this length.
 const CHARS_MAX: usize = 300;
@@ -29,8 +29,9 @@ pub struct EventWarnings {
     recent: RecentWarnings,
 }
 
+/// A bounded list of warnings, each with how often it was given.
 #[derive(Debug, Default)]
-struct RecentWarnings {
+pub struct RecentWarnings {
     by_warning: Mutex<BTreeMap<EventWarning, Occurrences>>,
 }
 
@@ -59,13 +60,14 @@ impl EventWarnings {
     }
 
     /// Returns the kept warnings, most frequent first.
-    pub(crate) fn list(&self) -> Vec<pb::CountedWarning> {
+    pub fn list(&self) -> Vec<pb::CountedWarning> {
         self.recent.list()
     }
 }
 
 impl RecentWarnings {
-    fn record(&self, warning: &EventWarning, customer: Option<&CustomerId>, at: Timestamp) {
+    /// Counts a warning that was given at this time.
+    pub fn record(&self, warning: &EventWarning, customer: Option<&CustomerId>, at: Timestamp) {
         let field = one_line(&warning.field, CHARS_MAX);
         let message = one_line(&warning.message, CHARS_MAX);
         let warning = EventWarning { reason: warning.reason.clone(), field, message };
@@ -86,7 +88,8 @@ impl RecentWarnings {
         given.insert(warning, Occurrences { count: 1, last: at, customer: customer.cloned() });
     }
 
-    fn list(&self) -> Vec<pb::CountedWarning> {
+    /// Returns the warnings, most frequent first.
+    pub fn list(&self) -> Vec<pb::CountedWarning> {
         let given = self.by_warning.lock().unwrap_or_else(PoisonError::into_inner);
         let counted = |(warning, given): (&EventWarning, &Occurrences)| pb::CountedWarning {
             warning: Some(baton_wire::warning::to_pb(warning)),
@@ -97,33 +100,5 @@ impl RecentWarnings {
         let mut listed: Vec<_> = given.iter().map(counted).collect();
         listed.sort_by_key(|warning| Reverse(warning.count));
         listed
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn warnings_are_sorted_by_count_and_the_oldest_are_evicted() {
-        let warnings = RecentWarnings::default();
-        let warning = |number: usize| EventWarning::new("not_published", "properties.topic", number.to_string());
-        let note = |number: usize, second: i64| {
-            let customer = CustomerId::new(&format!("c{second}")).unwrap();
-            warnings.record(&warning(number), Some(&customer), Timestamp::from_second(second).unwrap());
-        };
-        let rare = EventWarning::new("unfit", "id", String::new());
-        warnings.record(&rare, None, Timestamp::MIN);
-        for number in 0..=WARNINGS_MAX {
-            note(number, i64::try_from(number).unwrap());
-        }
-        note(7, 100);
-        let listed = warnings.list();
-        assert_eq!(listed.len(), WARNINGS_MAX);
-        let is = |listed: &pb::CountedWarning, warning| listed.warning == Some(baton_wire::warning::to_pb(&warning));
-        assert!(is(&listed[0], warning(7)));
-        assert_eq!((listed[0].count, listed[0].customer_id.as_str()), (2, "c100"));
-        assert!(!listed.iter().any(|listed| is(listed, warning(0))), "the least recent warning is evicted");
-        assert!(listed.iter().any(|listed| is(listed, rare.clone())));
     }
 }

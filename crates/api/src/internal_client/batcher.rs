@@ -9,7 +9,8 @@ use tokio::sync::{OnceCell, Semaphore};
 /// Further lookups wait, and share the next fetch.
 const FETCHES_AT_ONCE: usize = 2;
 
-pub(crate) struct LookupBatcher<K, R> {
+/// Combines lookups of keys `K` into fetches whose result is `R`.
+pub struct LookupBatcher<K, R> {
     open: Mutex<Option<Arc<LookupBatch<K, R>>>>,
     fetches: Semaphore,
 }
@@ -28,7 +29,7 @@ impl<K, R> Default for LookupBatcher<K, R> {
 impl<K: Ord + Clone, R> LookupBatcher<K, R> {
     /// Returns the result of a fetch that began after this call and covers at least these keys. `fetch` gets the keys
     /// sorted. If the fetching caller is cancelled, another caller takes over.
-    pub(crate) async fn get<F: Future<Output = R>>(&self, keys: Vec<K>, fetch: impl FnOnce(Vec<K>) -> F) -> Arc<R> {
+    pub async fn get<F: Future<Output = R>>(&self, keys: Vec<K>, fetch: impl FnOnce(Vec<K>) -> F) -> Arc<R> {
         let batch = self.join(keys);
         let result = batch.result.get_or_init(|| async {
             let _turn = self.fetches.acquire().await;
@@ -47,21 +48,5 @@ impl<K: Ord + Clone, R> LookupBatcher<K, R> {
         keys.extend(more);
         *open = (keys.len() < PAGE_SIZE_MAX).then(|| Arc::clone(&batch));
         Arc::clone(&batch)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn lookups_that_wait_share_one_fetch() {
-        let batcher = LookupBatcher::default();
-        let fetch = async |keys| {
-            tokio::task::yield_now().await;
-            keys
-        };
-        let results = futures::future::join_all((0..5).map(|key| batcher.get(vec![key], fetch))).await;
-        assert_eq!(results, [vec![0], vec![1], vec![2, 3, 4], vec![2, 3, 4], vec![2, 3, 4]].map(Arc::new));
     }
 }

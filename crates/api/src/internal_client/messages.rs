@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, SendId};
-use baton_model::kill_switch::KillSwitchScope;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, PurposeId, StepId};
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_wire::limits::PAGE_SIZE_MAX;
-use baton_wire::pb::admin::v1 as admin;
-use baton_wire::pb::admin::v1::cluster_service_server::ClusterService as _;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_server::CustomerService as _;
 use baton_wire::pb::v1::message_service_server::MessageService as _;
@@ -232,31 +229,6 @@ impl InternalClient {
         let request = pb::SetOptOutRequest { workspace: 0, channel_type, phone, opt_out, id: id.unwrap_or_default() };
         Ok(self.messages.set_opt_out(with_timeout(request)).await?.into_inner().changed)
     }
-
-    /// Turns on a kill switch.
-    pub async fn pause_sending(
-        &self,
-        scope: KillSwitchScope,
-        by: &str,
-        reason: String,
-        duration: Duration,
-    ) -> Result<(), InternalCallError> {
-        let scope = match scope {
-            KillSwitchScope::Channel(id) => admin::set_kill_switch_request::Scope::Channel(id.to_string()),
-            KillSwitchScope::Journey(id) => admin::set_kill_switch_request::Scope::Journey(id.to_string()),
-            KillSwitchScope::Everything => admin::set_kill_switch_request::Scope::Everything(true),
-        };
-        let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let request = admin::SetKillSwitchRequest {
-            by: by.to_owned(),
-            scope: Some(scope),
-            off: false,
-            reason,
-            duration_ms,
-            drop_before: None,
-        };
-        Ok(self.cluster.set_kill_switch(with_timeout(request)).await.map(drop)?)
-    }
 }
 
 impl From<Status> for InternalCallError {
@@ -265,7 +237,8 @@ impl From<Status> for InternalCallError {
     }
 }
 
-pub(super) fn with_timeout<T>(message: T) -> Request<T> {
+/// Wraps the message of an internal call in a request with a deadline.
+pub fn with_timeout<T>(message: T) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(CALL_MAX);
     request

@@ -18,7 +18,7 @@ pub struct ClickBursts(Mutex<BTreeMap<SendId, Weak<ClickedLinks>>>);
 
 impl ClickBursts {
     /// Waits for further clicks, and returns whether this one is part of a burst.
-    pub(super) async fn is_in_burst(&self, send: SendId, link: &str) -> bool {
+    pub async fn is_in_burst(&self, send: SendId, link: &str) -> bool {
         let links = {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             all.retain(|_, links| links.strong_count() > 0);
@@ -29,19 +29,5 @@ impl ClickBursts {
         links.lock().unwrap_or_else(PoisonError::into_inner).insert(link.to_owned());
         tokio::time::sleep(WINDOW).await;
         links.lock().unwrap_or_else(PoisonError::into_inner).len() >= LINKS_MIN
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn only_three_different_links_of_one_message_are_a_burst() {
-        let bursts = ClickBursts::default();
-        let clicks = [(1, "a"), (1, "b"), (1, "c"), (2, "a"), (2, "a"), (2, "b")];
-        let found = futures::future::join_all(clicks.map(|(send, link)| bursts.is_in_burst(SendId(send), link))).await;
-        assert_eq!(found, [true, true, true, false, false, false]);
-        assert!(!bursts.is_in_burst(SendId(1), "a").await);
     }
 }

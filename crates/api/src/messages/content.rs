@@ -183,7 +183,7 @@ fn channel_kind(documents: &Definitions, permitted: &DeliveryPermit) -> Option<C
 }
 
 /// `from` is the sender of an email. `attempted_at` is `None` for the preview of a waiting message.
-fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Timestamp>) -> pb::MessageContent {
+pub fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Timestamp>) -> pb::MessageContent {
     let attempt_time = attempted_at.map(instant::to_pb);
     let whole = pb::MessageContent { from: from.unwrap_or_default(), attempt_time, ..Default::default() };
     match message {
@@ -212,42 +212,4 @@ fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Ti
 fn with_data(data: &Fields, content: pb::MessageContent) -> pb::MessageContent {
     let object = (!data.is_empty()).then(|| fields_to_pb(data));
     pb::MessageContent { data: object, data_json: exact_text(data), ..content }
-}
-
-#[cfg(test)]
-mod tests {
-    use baton_model::value::Value;
-    use baton_wire::json::from_pb;
-
-    use super::*;
-
-    /// Compares the protobuf form of `message` with the expected JSON.
-    fn check(message: RenderedMessage, expected: &str) {
-        let content = to_pb(message, None, None);
-        assert_eq!(from_pb(&content).to_string(), expected);
-    }
-
-    #[test]
-    fn each_kind_of_message_shows_its_recipient_and_content() {
-        let data = Fields::from_iter([("cart".to_owned(), Value::from(820_982_911_946_154_508_i64))]);
-        let note = ShortMessage {
-            to: "+43 1".to_owned(),
-            title: None,
-            body: "Hi".to_owned(),
-            data: data.clone(),
-            hosted_template: None,
-        };
-        let login = ("authorization".to_owned(), "Bearer hunter2".to_owned());
-        let call = ServiceRequest {
-            method: "POST".to_owned(),
-            url: "https://crm.example/ada".to_owned(),
-            headers: [login].into(),
-            body: data,
-        };
-        check(RenderedMessage::Note(note), r#"{"data":{"cart":820982911946154508},"text":"Hi","to":"+43 1"}"#);
-        check(
-            RenderedMessage::Request(call),
-            r#"{"data":{"cart":820982911946154508},"to":"POST https://crm.example/ada"}"#,
-        );
-    }
 }

@@ -11,45 +11,27 @@ const BY_TIME: &str = "time ";
 
 /// Where a page of sends ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum MessageCursor {
-    /// In the order of initial shard, customer and send id. One customer's list also uses this order if it began while
-    /// some node supported no other.
+pub enum MessageCursor {
+    /// In the order of initial shard, customer and send id.
     ById(ShardId, CustomerId, SendId),
     /// Within one customer's sends, newest first: the decision time and the id of the last send.
     ByTime(Timestamp, SendId),
 }
 
-pub(super) fn encode(cursor: MessageCursor) -> String {
+/// Writes a cursor as text.
+pub fn encode(cursor: MessageCursor) -> String {
     match cursor {
         MessageCursor::ById(shard, customer, send) => sharded_list::format_cursor(&(shard, customer, send)),
         MessageCursor::ByTime(at, send) => format!("{BY_TIME}{} {send}", at.as_millisecond()),
     }
 }
 
-/// Parses what [`encode`] wrote, in this release or the previous one.
-pub(super) fn parse(text: &str) -> Option<MessageCursor> {
+/// Parses what [`encode`] wrote.
+pub fn parse(text: &str) -> Option<MessageCursor> {
     let Some(cursor) = text.strip_prefix(BY_TIME) else {
         return sharded_list::parse_cursor(text)
             .map(|(shard, customer, send)| MessageCursor::ById(shard, customer, send));
     };
     let (at, send) = cursor.split_once(' ')?;
     Some(MessageCursor::ByTime(from_millis(at.parse().ok()?), send.parse().ok()?))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn cursors_round_trip_and_the_previous_format_is_accepted() {
-        let customer = || CustomerId::new("time 1 2").unwrap();
-        for (cursor, written) in [
-            (MessageCursor::ById(ShardId(7), customer(), SendId(0xab)), "7 000000000000000000000000000000ab time 1 2"),
-            (MessageCursor::ByTime(from_millis(-5), SendId(1)), "time -5 00000000000000000000000000000001"),
-        ] {
-            assert_eq!(encode(cursor.clone()), written);
-            assert_eq!(parse(written), Some(cursor));
-        }
-        assert_eq!(parse("time 5"), None);
-    }
 }

@@ -7,7 +7,7 @@ use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 
 /// The most attempts of all sends on a page, which keeps responses below 4 MiB. A page with more ends sooner.
-const ATTEMPTS_MAX: usize = 2_000;
+pub const ATTEMPTS_MAX: usize = 2_000;
 
 /// How many sends fit on a page, given how many attempts each has. One always does.
 pub(super) fn count_fitting(attempts: impl IntoIterator<Item = usize>) -> usize {
@@ -19,7 +19,7 @@ pub(super) fn count_fitting(attempts: impl IntoIterator<Item = usize>) -> usize 
 }
 
 /// The first `limit` sends of all pages, and where the next page begins.
-pub(super) fn pages(
+pub fn pages(
     list: &str,
     limit: usize,
     initial_count: u32,
@@ -32,10 +32,8 @@ pub(super) fn pages(
     Ok(pb::ListMessagesResponse { messages, next_page_token })
 }
 
-fn cursor_of(message: &pb::Message, initial_count: u32) -> Option<ListCursor<SendId>> {
+/// The position of a message in the list.
+pub fn cursor_of(message: &pb::Message, initial_count: u32) -> Option<ListCursor<SendId>> {
     let customer = CustomerId::new(&message.customer_id).ok()?;
     Some((sharded_list::initial_shard(&customer, initial_count), customer, message.id.parse().ok()?))
 }
-
-#[cfg(test)]
-mod tests;

@@ -136,7 +136,7 @@ pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result
 
 /// Fails if both nodes report the same partition, as the old and the new leader of its shard can. The sum would count
 /// its records twice.
-fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) -> Result<(), ClusterError> {
+pub fn add(known: &mut pb::SourceStatus, more: pb::SourceStatus) -> Result<(), ClusterError> {
     if more.partitions.iter().any(|new| known.partitions.iter().any(|old| old.partition == new.partition)) {
         return Err(ClusterError::unavailable("a partition of a source is moving to another node"));
     }
@@ -168,20 +168,4 @@ fn normalise(mut status: pb::SourceStatus) -> pb::SourceStatus {
         *left < SkippedItem::SAMPLES_MAX
     });
     status
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_partition_is_never_counted_twice() {
-        let status = |partition| pb::SourceStatus {
-            events: 5,
-            partitions: vec![pb::PartitionStatus { partition, ..Default::default() }],
-            ..Default::default()
-        };
-        let mut sum = status(0);
-        assert_eq!((add(&mut sum, status(1)).is_ok(), add(&mut sum, status(0)).is_ok(), sum.events), (true, false, 10));
-    }
 }

@@ -32,6 +32,7 @@ use baton_control::peer_watch::PeerWatch;
 use baton_control::source_credentials::SourceCredentials;
 use baton_delivery::providers::ConfiguredProviders;
 use baton_jobs::archive::ArchiveTarget;
+use baton_management::ManagementApi;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::NodeCertificates;
 use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
@@ -113,8 +114,9 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     let api = api::build(&context, &disk, &raft, &started, vitals, credentials, archive);
     let weak_vitals = Arc::downgrade(&api.vitals);
     context.metrics.set_node_state_source(move || Some(weak_vitals.upgrade()?.state()));
-    let servers = servers::open(&context, &raft, &api, web)?;
-    jobs::spawn(&context, &api, started.merges);
+    let management = Arc::new(ManagementApi::new(Arc::clone(&api)));
+    let servers = servers::open(&context, &raft, &api, &management, web)?;
+    jobs::spawn(&context, &api, &management, started.merges);
 
     let cluster = context.cluster();
     let node = context.node();

@@ -103,6 +103,17 @@ impl<S> GrpcService for S where
 {
 }
 
+/// Adds a service to [`PortRoutes`] with the port's size limits. This is a macro, because the servers that tonic
+/// generates share no trait for those limits.
+#[macro_export]
+macro_rules! add_server {
+    ($routes:ident, $server:ident, $service:expr) => {{
+        let port = $routes.port();
+        let server = $server::new($service).max_decoding_message_size(port.request_bytes_max());
+        $routes.add(server.max_encoding_message_size(port.response_bytes_max()));
+    }};
+}
+
 /// A builder for the routes of one port.
 pub struct PortRoutes {
     routes: RoutesBuilder,

@@ -18,6 +18,7 @@ use baton_storage::records::{load_customer_lazily, merged_into};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_worker::customers::no_customer;
+use futures::future::BoxFuture;
 use tonic::Request;
 
 use crate::customers::CustomerService;
@@ -33,29 +34,33 @@ impl CustomerService {
         Ok(MergeReply::decode(&reply.get_ref().reply).map_err(QueryError::internal)?)
     }
 
-    pub(crate) async fn handle_merge_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, RpcError> {
-        let id = parse_customer_id(&request.customer_id)?;
-        let reply = match MergeCall::decode(&request.call).map_err(|error| invalid_field("call", error))? {
-            MergeCall::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
-            MergeCall::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
-            MergeCall::OptOuts => self.events.opt_outs_here(id).await?,
-            MergeCall::Step(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
-                Ok(_) | Err(QueryError::Merged { .. }) => MergeReply::Done,
-                Err(error) => return Err(error.into()),
-            },
-            MergeCall::Confirm => {
-                self.customers.execute(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
-                MergeReply::Done
-            }
-            MergeCall::Forget { tombstone, expected_primary } => {
-                let primary = self.primary_of(&id).await?;
-                if merges::should_forget(primary.as_ref(), expected_primary.as_ref()) {
-                    self.erase_alias(id, primary, &tombstone).await?;
+    /// Carries out one step of a merge for another node, on the leader of the customer's shard.
+    pub fn handle_merge_call(&self, request: pb::MergeCall) -> BoxFuture<'_, Result<pb::MergeReply, RpcError>> {
+        Box::pin(async move {
+            let id = parse_customer_id(&request.customer_id)?;
+            let reply = match MergeCall::decode(&request.call).map_err(|error| invalid_field("call", error))? {
+                MergeCall::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
+                MergeCall::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
+                MergeCall::OptOuts => self.events.opt_outs_here(id).await?,
+                MergeCall::Step(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await
+                {
+                    Ok(_) | Err(QueryError::Merged { .. }) => MergeReply::Done,
+                    Err(error) => return Err(error.into()),
+                },
+                MergeCall::Confirm => {
+                    self.customers.execute(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
+                    MergeReply::Done
                 }
-                MergeReply::Done
-            }
-        };
-        Ok(pb::MergeReply { reply: reply.encode() })
+                MergeCall::Forget { tombstone, expected_primary } => {
+                    let primary = self.primary_of(&id).await?;
+                    if merges::should_forget(primary.as_ref(), expected_primary.as_ref()) {
+                        self.erase_alias(id, primary, &tombstone).await?;
+                    }
+                    MergeReply::Done
+                }
+            };
+            Ok(pb::MergeReply { reply: reply.encode() })
+        })
     }
 
     async fn seal(

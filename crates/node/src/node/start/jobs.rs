@@ -12,6 +12,7 @@ use baton_control::settings::{sync_snapshot_settings, warn_about_ignored_setting
 use baton_control::system::SystemGroup;
 use baton_delivery::reputation;
 use baton_ingress::holders;
+use baton_management::ManagementApi;
 use baton_model::format::DataFormat;
 use baton_worker::adoption::adopt_documents;
 use baton_worker::health::readiness::NodeReadiness;
@@ -24,14 +25,20 @@ use tokio::sync::mpsc::Receiver;
 use super::StartContext;
 use crate::certificates::watch_certificates;
 
-pub(super) fn spawn(context: &StartContext, api: &Arc<NodeApi>, merges: Receiver<MergeWork>) {
+pub(super) fn spawn(
+    context: &StartContext,
+    api: &Arc<NodeApi>,
+    management: &Arc<ManagementApi>,
+    merges: Receiver<MergeWork>,
+) {
     let all = [
         membership(context, api),
         access(context, api),
         shards(api),
-        delivery(api),
+        delivery(api, management),
         controller(api),
         api.jobs(&context.jobs, merges),
+        management.jobs(&context.jobs),
     ];
     all.into_iter().flatten().for_each(|job| context.jobs.spawn(job));
 }
@@ -123,7 +130,7 @@ fn shards(api: &Arc<NodeApi>) -> Vec<Job> {
 }
 
 /// Returns the jobs for providers, and for the state of addresses and channels.
-fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
+fn delivery(api: &Arc<NodeApi>, management: &Arc<ManagementApi>) -> Vec<Job> {
     vec![
         Job::continuous("profile-migration", api, |api| async move {
             api.list.clone().migrate_profiles(|| api.shards.led_replicas(), api.definitions.clone()).await;
@@ -140,9 +147,8 @@ fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("list-notices", api, |api| {
             holders::run_notifier(api.list.clone(), api.internal_client(), api.definitions.clone())
         }),
-        Job::continuous("reputation", api, |api| async move {
-            let calls = api.internal_client();
-            let hold = |scope, by, reason, duration| calls.pause_sending(scope, by, reason, duration);
+        Job::continuous("reputation", &(api.clone(), management.clone()), |(api, management)| async move {
+            let hold = |scope, by, reason, duration| management.pause_sending(scope, by, reason, duration);
             let limits = api.config.delivery.clone();
             reputation::watch(api.providers.clone(), api.system.clone(), api.definitions.clone(), limits, hold).await;
         }),

@@ -13,6 +13,7 @@ use baton_ingress::preferences::{CustomerPreferences, SignUpRate};
 use baton_ingress::sources::SourceRuntime;
 use baton_ingress::surveys::SurveyAnswers;
 use baton_ingress::tracking::LinkTracker;
+use baton_management::ManagementApi;
 use baton_rpc::peer::server::{PeerServer, PeerServices};
 use baton_rpc::server::routes::RpcServices;
 use baton_rpc::server::{ApiServer, InProcessApi, RpcServerError};
@@ -39,11 +40,12 @@ pub(super) fn open(
     context: &StartContext,
     raft: &RaftRuntime,
     api: &Arc<NodeApi>,
+    management: &Arc<ManagementApi>,
     web: OperatorHttpServer,
 ) -> Result<RunningServers, StartError> {
     let config = &context.config.node;
     let jobs = &context.jobs;
-    let all = Arc::clone(api);
+    let all = Arc::clone(management);
     let services = RpcServices {
         register: Arc::new(move |routes| all.add_to(routes)),
         options: context.guard.server_access(&context.config),

@@ -65,8 +65,8 @@ pub(super) fn restore(log: &[(i64, SimBatch)], ends: [usize; 2], repairs: bool) 
     oracle.violations
 }
 
-/// What `api/src/backups` adds to the rows: requests for half-archived merges, and the erasures that the suppression
-/// list has.
+/// What `management/src/backups` adds to the rows: requests for half-archived merges, and the erasures that the
+/// suppression list has.
 fn repair(cluster: &mut MergeCluster, archived: &[(i64, SimBatch)], ends: [usize; 2]) {
     let rows = cluster.shards.iter().flat_map(|shard| shard.rows.range(KeyRange::all())).map(Result::unwrap);
     let rows: Vec<_> = rows.map(|row| RowWrite { key: row.key, value: Some(row.value) }).collect();

@@ -19,7 +19,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["tonic-prost"],                                          &["baton-wire", "baton-rpc", "baton-bench", "benches-core"]),
     row(&["protox", "tonic-prost-build"],                          &["baton-wire"]),
     // The client calls the public API. ctl and the binary build the requests that it sends.
-    row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-jobs", "baton-api", "baton-console", "baton-ctl", "baton-bench", "baton", "tests"]),
+    row(&["tonic"],                                                &["baton-wire", "baton-net", "baton-client", "baton-rpc", "baton-jobs", "baton-api", "baton-management", "baton-console", "baton-ctl", "baton-bench", "baton", "tests"]),
     row(&["tonic-types"],                                          &["baton-wire", "baton-client", "baton-rpc", "baton-ctl", "tests"]),
     row(&["tonic-health", "tonic-reflection"],                     &["baton-rpc"]),
     row(&["axum"],                                                 &["baton-console", "baton-http"]),
@@ -56,7 +56,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["opentelemetry-http", "opentelemetry-otlp"],             &["baton-telemetry"]),
     // Randomness enters through the real ports. Clients also generate message ids and retry jitter.
     row(&["rand"],                                                 &["baton-client", "baton-ctl", "baton", "baton-testkit"]),
-    row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-jobs", "baton-ingress", "baton-backup", "baton-ctl", "baton", "baton-testkit"]),
+    row(&["uuid"],                                                 &["baton-client", "baton-control", "baton-delivery", "baton-api", "baton-management", "baton-jobs", "baton-ingress", "baton-backup", "baton-ctl", "baton", "baton-testkit"]),
     // Library crates use typed errors.
     row(&["anyhow"],                                               &["baton-node", "baton-ctl", "baton-temporary-cluster", "baton-bench", "baton", "baton-scenario", "xtask"]),
     row(&["proc-macro2", "syn"],                                   &["baton-macros", "xtask"]),
