@@ -40,6 +40,7 @@ const CASES: &[Case] = cases![
     batches_are_atomic_for_readers,
     dropped_keyspaces_stay_deleted,
     recreated_keyspaces_are_empty,
+    a_keyspace_that_follows_a_dropped_one_survives,
     rows_survive_a_reopen,
     rows_survive_a_crash,
     a_crash_keeps_a_prefix,
@@ -339,6 +340,20 @@ fn recreated_keyspaces_are_empty(fixture: Fixture) {
     drop(recreated);
     fixture.records.persist().unwrap();
     assert_eq!(all_rows(&*fixture.reopen().keyspace("k")), "b=2");
+}
+
+/// The drop is the last change before the reopening, and the new keyspace is the first change after it.
+fn a_keyspace_that_follows_a_dropped_one_survives(fixture: Fixture) {
+    fixture.keyspace("kept").write(&[put("a", "1")]).unwrap();
+    drop(fixture.keyspace("dropped"));
+    fixture.records.drop_keyspace(&KeyspaceName::new("dropped").unwrap()).unwrap();
+    fixture.records.persist().unwrap();
+    let fixture = fixture.reopen();
+    fixture.keyspace("new").write(&[put("b", "2")]).unwrap();
+    fixture.records.persist().unwrap();
+    let fixture = fixture.reopen();
+    assert_eq!(fixture.names(), ["kept", "new"]);
+    assert_eq!(all_rows(&*fixture.keyspace("new")), "b=2");
 }
 
 fn rows_survive_a_reopen(fixture: Fixture) {
