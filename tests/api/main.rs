@@ -46,6 +46,7 @@ mod limits;
 mod measures;
 mod merge;
 mod message_text;
+mod migrations;
 mod onboarding;
 mod outcomes;
 mod overload;

@@ -171,17 +171,6 @@ async fn after_its_event_has_expired_a_retry_reads_only_what_was_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_of_an_earlier_format_is_found_by_a_replay() {
-    let mut node = start(&["BATON__CLUSTER__FORMAT_MAX=7"]).await;
-    order(&node).await;
-    let receipt = pay(&node, "accepted").await;
-    assert_eq!(rows(&mut node).await(RENDER_INPUTS), []);
-    assert_eq!(shown(&node, &receipt).await, "Ada o-1 cash 42 Teas");
-    run_command(&node, &format!("message resend ada {receipt} --reason lost")).await;
-    is_delivered(&node, 2, "Ada o-1 cash 42 Teas").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_rows_of_an_idle_customer_expire_and_then_nothing_wakes_them() {
     let mut node = start(&["BATON__CLUSTER__HISTORY_DAYS=60", "BATON__CLUSTER__RECORDS_DAYS=10"]).await;
     accepted(node.connection(), vec![track("ada", "note", "Note", &json!({}))]).await;

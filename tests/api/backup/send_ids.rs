@@ -42,17 +42,6 @@ async fn a_repeated_message_has_the_same_id_after_each_restore() {
     }
 }
 
-/// A restore below format 8 gives later messages ids of another lineage.
-#[tokio::test(flavor = "multi_thread")]
-async fn messages_of_an_earlier_lineage_keep_their_values() {
-    let first = NodeProcess::with_test_clock(1, START, "cluster.format_max = 7").await;
-    order(&first).await;
-    back_up(&first, &backups(&first), &[]).await;
-    let second = restore(&first, NodeProcess::with_test_clock(1, START, "cluster.format_max = 7").await).await;
-    back_up(&second, &backups(&second), &[]).await;
-    shows_and_resends(&restore(&second, node(1, START).await).await).await;
-}
-
 async fn order(node: &NodeProcess) {
     apply(node, DOCUMENTS).await;
     for (name, total, then) in [("Ordered", 100, "2026-01-01T10:00:00Z"), ("Shipped", 60, "2026-01-01T11:00:00Z")] {

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
-use tests::caller::TestCaller;
 
 use super::{CustomerFixture, MONDAY, THURSDAY, TUESDAY, columns, did, items, subscription, text, with_email};
-use crate::harness::{NodeProcess, eventually, identify, read_timeline, track};
+use crate::harness::{identify, read_timeline, track};
 
 /// Later than `cluster.records_days` after the events of these tests.
 const AUGUST: &str = "2026-08-03T09:00:00Z";
@@ -108,23 +107,4 @@ async fn a_replay_of_a_returning_customer_makes_the_same_decisions() {
     fixture.advance(AUGUST).await;
     assert_eq!(read_timeline(fixture.node.connection(), "finn").await.records().count(), 0, "the records have expired");
     assert_eq!(explanations().await, from_records);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_import_skips_a_person_who_was_erased_before_format_10() {
-    let mut node = NodeProcess::with_test_clock(1, "2026-03-02T09:00:00Z", "cluster.format_max = 9").await;
-    let operator = TestCaller::new(node.endpoint().to_owned());
-    operator.apply("{kind: Channel, id: bell, type: inbox}").await;
-    operator.run("event send ada -t email=ada@example.org").await;
-    operator.run("customer erase ada --reason asked").await;
-    node.stop().await;
-    let settings = node.sink().with_file_name("node.toml");
-    let upgraded = std::fs::read_to_string(&settings).unwrap().replace("format_max = 9", "format_max = 10");
-    std::fs::write(&settings, upgraded).unwrap();
-    node.start_again().await;
-
-    let operator = TestCaller::new(node.endpoint().to_owned());
-    let request = r#"{"contacts": [{"email": "ada@example.org"}], "name": "list.csv", "by": "sam", "dry_run": true}"#;
-    let import = async || operator.post("/baton.v1.ContactService/Import", request).await.body;
-    eventually("the row is skipped", async || import().await.contains("this address was erased").then_some(())).await;
 }

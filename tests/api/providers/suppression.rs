@@ -299,36 +299,6 @@ async fn a_registration_that_arrives_late_takes_no_token_from_its_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_migration_lists_the_address_that_opted_out_and_not_its_successor() {
-    let accounts = [FakeAccount::start("resend").await];
-    let [resend] = &accounts;
-    let mut fixture = ProviderFixture::start(1, &accounts, "[cluster]\nformat_max = 7").await;
-    for customer in ["ada", "ben"] {
-        fixture.add_customer(customer, resend, &json!({"email": format!("{customer}@old.example")})).await;
-    }
-    fixture.send("ben", "resend").await;
-    ProviderWebhook::report(resend, "complained", &resend.take_requests()[0]).unwrap().deliver(&fixture).await;
-    let link = link(&fixture, resend, "ada").await;
-    assert_eq!(fixture.visit(1, &link, &["--data", "wish=all"]).await.status, 200);
-    fixture
-        .ingest(["ada", "ben"].map(|it| identify(it, "moved", &json!({"email": format!("{it}@new.example")}))).into())
-        .await;
-
-    let settings = fixture.cluster.directory().join("node-1.toml");
-    std::fs::write(&settings, std::fs::read_to_string(&settings).unwrap().replace("format_max = 7", "")).unwrap();
-    fixture.crash().await;
-    eventually("the list exists", async || fixture.operator.try_run("suppression list").await.ok()).await;
-    let listed =
-        eventually("all is copied", async || Some(entries(&fixture.operator).await).filter(|it| it.len() >= 3));
-    let expected = [
-        "ada@old.example unsubscribe marketing",
-        "ada@old.example unsubscribe topic:offers",
-        "ben@old.example complaint everything",
-    ];
-    assert_eq!(listed.await, expected);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn an_operator_may_write_a_national_number() {
     let accounts = [FakeAccount::start("twilio").await];
     let mut fixture = ProviderFixture::start(1, &accounts, "").await;

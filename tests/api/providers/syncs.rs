@@ -222,24 +222,6 @@ async fn a_list_that_cannot_be_emptied_lags_until_it_is_abandoned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_who_is_erased_right_after_the_upgrade_to_the_feed_is_removed() {
-    let meta = FakeAdPlatform::start(|_, _, _| {}).await;
-    let mut fixture = ProviderFixture::start(1, &[], &format!("{}\n[cluster]\nformat_max = 8", settings(&meta))).await;
-    fixture.operator.apply(&to_meta(BY_EMAIL)).await;
-    fixture.ingest(fans("ada ben")).await;
-    expect_members(&meta, "ada ben").await;
-    // No pass becomes due by itself from now on.
-    fixture.operator.apply(&to_meta(BY_EMAIL).replace("every: 1s", "every: 1h")).await;
-    let file = fixture.cluster.directory().join("node-1.toml");
-    std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("format_max = 8", "")).unwrap();
-    fixture.crash().await;
-    let has_feed = async || fixture.operator.try_run("feed create probe").await.ok();
-    eventually("the cluster has the change feed", has_feed).await;
-    fixture.operator.run("customer erase ada --reason asked").await;
-    expect_members(&meta, "ben").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_restored_cluster_removes_an_erased_member_and_scrubs_the_address() {
     const ERASED: &str = "qzjxkvwbm";
     let meta = FakeAdPlatform::start(|_, _, _| {}).await;

@@ -6,9 +6,6 @@ use tokio::net::TcpStream;
 
 use crate::harness::{IngressFixture, eventually};
 
-const ORDERS: &str =
-    "{kind: Source, id: orders, webhook: {}, each: body, events: [{customer: item.user, event: Ordered, id: item.id}]}";
-
 impl IngressFixture {
     async fn deliver_with_key(&self, source: &str, more: Option<&str>, body: &Value) {
         let headers = [Some(format!("authorization: Bearer {}", self.key)), more.map(str::to_owned)];
@@ -16,24 +13,6 @@ impl IngressFixture {
         let receipt = self.deliver(source, &headers, body.to_string().as_bytes()).await.json();
         assert_eq!(receipt["set_aside"], 0, "{receipt}");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_id_counts_once_at_any_position_and_across_an_upgrade() {
-    let mut shop = IngressFixture::start(1, "cluster.format_max = 7").await;
-    shop.operator.apply(ORDERS).await;
-    let orders = |ids: &[u8]| ids.iter().map(|id| json!({"user": "ada", "id": id})).collect::<Value>();
-    shop.deliver_with_key("orders", None, &orders(&[1, 2])).await;
-    let settings = shop.cluster.directory().join("node-1.toml");
-    std::fs::write(&settings, std::fs::read_to_string(&settings).unwrap().replace("format_max = 7", "")).unwrap();
-    shop.cluster.node_mut(1).restart().await.unwrap();
-    eventually("the format is 8", async || shop.operator.try_run("suppression list").await.ok()).await;
-    shop.address = tests::curl::public_address(shop.cluster.node(1).log());
-    for ids in [&[1, 2][..], &[3, 4], &[4], &[5, 3, 5]] {
-        shop.deliver_with_key("orders", None, &orders(ids)).await;
-    }
-    let expected = ["orders/0/0/1", "orders/0/1/2", "orders/0//3", "orders/0//4", "orders/0//5"];
-    assert_eq!(shop.event_fields("ada", "message_id").await, json!(expected));
 }
 
 #[tokio::test(flavor = "multi_thread")]
