@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
 use baton_shard_protocol::entry::RowWrite;
@@ -20,7 +19,7 @@ impl InMemoryRows {
     pub fn for_customer(shop: &ExampleShop, events: usize) -> (Self, CustomerId) {
         let mut memory = Self::default();
         let (customer, _) = shop.build_history(events, |customer, decision| {
-            memory.write(decision_writes(customer, decision, DataFormat::NEWEST));
+            memory.write(decision_writes(customer, decision));
         });
         (memory, customer.id().clone())
     }

@@ -21,7 +21,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::golden::golden;
-use crate::statistics::{check_enrolments, with_experiments};
+use crate::statistics::{read_enrolments, with_experiments, with_only};
 use crate::{stored, text};
 
 #[test]
@@ -44,7 +44,10 @@ fn trials_and_stopwatches_match_golden_bytes() {
         clicks: vec![(SendId(9), "https://shop.example/new".to_owned())],
         orders: Vec::new(),
     };
-    check_enrolments(&enrolments, crate::FORMAT_8, "experiments-2.txt");
+    let (customer, decision) = with_only(&enrolments);
+    let written = crate::new_section_rows(&customer, &decision);
+    assert_eq!(written, golden("experiments-2.txt", &written));
+    assert_eq!(read_enrolments("experiments-2.txt"), enrolments);
 }
 
 #[test]

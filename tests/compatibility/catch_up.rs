@@ -2,7 +2,6 @@
 
 use baton_customer::{HistoryInput, HistoryRow};
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion};
 use baton_storage::records;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
@@ -24,7 +23,7 @@ fn restore_and_its_catch_up_match_golden_bytes() {
     written.extend([records::caught_up_write(at(5)), records::restoration_write(&restoration)].iter().map(text));
     assert_eq!(written, golden("catch-up-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
-    let customer = full_customer(DataFormat::NEWEST).0;
+    let customer = full_customer().0;
     let read = stored(&directory, "catch-up-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(records::restoration(read.as_ref()).unwrap(), Some(restoration));

@@ -2,7 +2,6 @@
 
 use baton_customer::{ConversationRowChange, Customer, StoredCustomer};
 use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary};
-use baton_model::format::DataFormat;
 use baton_storage::records::{self, conversations};
 use jiff::Timestamp;
 
@@ -36,13 +35,12 @@ fn conversation_matches_golden_bytes() {
     let mut state = StoredCustomer::default();
     state.sections.enrolments.conversation = Some(Box::new(conversation.clone()));
     let mut customer = Customer::restore("ada".parse().unwrap(), state);
-    let mut decision = full_customer(DataFormat::CONVERSATIONS).1;
+    let mut decision = full_customer().1;
     decision.history.clear();
     decision.records.clear();
     decision.outbox.clear();
     decision.queue = Some(Box::new(ConversationRowChange { before: None, after: Some(conversation.queue_entry()) }));
-    let written: Vec<_> =
-        records::decision_writes(&mut customer, &decision, DataFormat::CONVERSATIONS).iter().map(text).collect();
+    let written: Vec<_> = records::decision_writes(&mut customer, &decision).iter().map(text).collect();
     assert_eq!(written, golden("conversations-1.txt", &written));
 
     let directory = tempfile::tempdir().unwrap();

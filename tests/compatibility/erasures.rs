@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use baton_customer::{Customer, CustomerHead, HistoryInput, HistoryRow, SectionSet, StoredCustomer, StoredSections};
 use baton_model::access::{ApiKey, KeyHash, Keyring, Role};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
-use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
@@ -22,9 +21,7 @@ use jiff::Timestamp;
 
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{
-    added, attempt_without_provider, row, rows, stored, text, {FORMAT_8, decision_writes},
-};
+use crate::{added, attempt_without_provider, new_section_rows, row, stored, text};
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -70,7 +67,7 @@ fn tombstones_and_returns_match_golden_bytes() {
     assert_eq!(Some(erasures::encode(&full)), row(&written[1]).value, "a backup has the value of the row");
 
     let directory = tempfile::tempdir().unwrap();
-    let customer = full_customer(DataFormat::NEWEST).0;
+    let customer = full_customer().0;
     let read = stored(&directory, "erasures-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(erasures::tombstone(read.as_ref(), full.id).unwrap(), Some(full));
@@ -85,7 +82,7 @@ fn concealed_address_matches_golden_bytes() {
     assert_eq!(list::decode_changes(&sent).unwrap(), changes);
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (mut rows, _) =
-        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0), DataFormat(8)).unwrap();
+        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0)).unwrap();
     rows.push(RowWrite { key: "changes".into(), value: Some(sent) });
     let written: Vec<_> = rows.iter().map(text).collect();
     assert_eq!(written, golden("concealed-1.txt", &written));
@@ -163,15 +160,13 @@ fn scrubs_and_receipts_match_golden_bytes() {
 
 #[test]
 fn time_of_the_last_activity_matches_golden_bytes() {
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let head = CustomerHead { silent_since: Some(at(7)), ..*known.sections().head };
     let sections = StoredSections { head, ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::HEAD;
     decision.history = Vec::new();
-    let written = decision_writes(&customer, &decision, FORMAT_8);
-    let known_rows = rows(FORMAT_8);
-    let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
+    let written = new_section_rows(&customer, &decision);
     assert_eq!(written, golden("last-activity-1.txt", &written));
 
     let directory = tempfile::tempdir().unwrap();

@@ -14,13 +14,13 @@ use crate::{full_customer, golden, stored, text};
 
 #[test]
 fn rows_of_format_10_match_golden_bytes() {
-    let (mut customer, mut decision) = full_customer(DataFormat::NEWEST);
+    let (mut customer, mut decision) = full_customer();
     let id = customer.id().clone();
     decision.history.truncate(1);
     decision.history[0].format = Some(DataFormat(10));
     let HistoryInput::Event { arrival, .. } = &mut decision.history[0].input else { panic!("an event comes first") };
     *arrival = EventArrival::Late;
-    let mut rows = records::decision_writes(&mut customer, &decision, DataFormat(10));
+    let mut rows = records::decision_writes(&mut customer, &decision);
 
     let sets = [CustomerSet::List("vip".to_owned()), CustomerSet::Group("acme".to_owned())];
     rows.extend(records::set_writes(&id, &sets.map(|set| SetChange { set, is_member: true })));

@@ -3,7 +3,6 @@
 use baton_customer::{FeedBaseline, FeedItem};
 use baton_model::erasure::ErasureId;
 use baton_model::feed::{FeedCursor, FeedOrigin, FeedPosition, PartitionCursor};
-use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, Seq, Slot};
 use baton_model::sync::{ExternalList, KeyHolder, SyncBrake, SyncEligibility};
 use baton_storage::records::feed::consumers::{self, ConsumerRecord, ConsumerSettings};
@@ -19,7 +18,7 @@ const POSITION: FeedPosition = FeedPosition { epoch: Epoch(1), seq: Seq(2), inde
 
 #[test]
 fn feed_rows_match_golden_bytes() {
-    let (customer, decision) = full_customer(DataFormat::FEED);
+    let (customer, decision) = full_customer();
     let at = Timestamp::from_second(3).unwrap();
     let changes = customer.feed_items(&FeedBaseline::default(), &decision).unwrap();
     let entries = [changes, vec![FeedItem::Merged(4), FeedItem::MergedInto], vec![FeedItem::Erased]]

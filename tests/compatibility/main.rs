@@ -23,6 +23,7 @@ mod reports;
 mod revenue;
 mod rules;
 mod samples;
+mod section_rows;
 mod sources;
 mod statistics;
 mod subscribers;
@@ -33,7 +34,6 @@ use baton_customer::{
     StoredCustomer, StoredSections, TimerKey,
 };
 use baton_governance::DetachedSend;
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches, LiftedSwitch};
@@ -47,22 +47,25 @@ use baton_storage::{entry, records};
 use jiff::Timestamp;
 
 use golden::golden;
-use samples::{full_customer, published_document};
-
-/// The last format in which each section has its own row, so that a golden file can show one section alone.
-const FORMAT_8: DataFormat = DataFormat(8);
+use samples::{earliest_customer, full_customer, published_document};
+use section_rows::{new_section_rows, section_rows};
 
 /// The rows of a customer's first decision.
-fn decision_writes(customer: &Customer, decision: &Decision, format: DataFormat) -> Vec<RowWrite> {
-    records::decision_writes(&mut customer.clone(), decision, format)
+fn decision_writes(customer: &Customer, decision: &Decision) -> Vec<RowWrite> {
+    records::decision_writes(&mut customer.clone(), decision)
 }
 
-/// The rows of everything a customer can have, and of a document, for nodes that read that format.
-fn rows(format: DataFormat) -> Vec<RowWrite> {
-    let (customer, decision) = full_customer(format);
-    let mut rows = decision_writes(&customer, &decision, format);
+/// The rows of everything a customer can have, and of a document.
+fn rows() -> Vec<RowWrite> {
+    let (customer, decision) = full_customer();
+    let mut rows = decision_writes(&customer, &decision);
     rows.push(records::document_write(&published_document()));
     rows
+}
+
+/// The rows of a golden file.
+fn golden_rows(name: &str) -> Vec<RowWrite> {
+    golden(name, &[]).iter().map(|line| row(line)).collect()
 }
 
 /// Returns the input of a delivery attempt that called no provider. It was added after `records-1.txt` was written.
@@ -101,21 +104,13 @@ fn cluster_rows() -> Vec<RowWrite> {
 fn stored(directory: &tempfile::TempDir, name: &str) -> std::sync::Arc<dyn Keyspace> {
     let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     let keyspace = store.open(&KeyspaceName::new("golden").unwrap()).unwrap();
-    let rows: Vec<RowWrite> = golden(name, &[]).iter().map(|line| row(line)).collect();
-    keyspace.write(&rows).unwrap();
+    keyspace.write(&golden_rows(name)).unwrap();
     keyspace
 }
 
 #[test]
 fn rows_match_golden_bytes() {
-    for (name, rows) in [
-        ("records-1.txt", rows(DataFormat::COMPRESSED_SNAPSHOTS)),
-        ("records-2.txt", rows(DataFormat::ENCODED_SENDS)),
-        ("records-3.txt", rows(DataFormat::STATISTICS)),
-        ("records-4.txt", rows(FORMAT_8)),
-        ("records-5.txt", rows(DataFormat::BASE_ROWS)),
-        ("cluster-1.txt", cluster_rows()),
-    ] {
+    for (name, rows) in [("records-5.txt", rows()), ("cluster-1.txt", cluster_rows())] {
         let written: Vec<String> = rows.iter().map(text).collect();
         let golden = golden(name, &written);
         for (at, (written, golden)) in written.iter().zip(&golden).enumerate() {
@@ -127,11 +122,9 @@ fn rows_match_golden_bytes() {
 
 /// The rows of something that joined the formats later.
 fn added(add: impl FnOnce(&mut Decision)) -> Vec<String> {
-    let (customer, mut decision) = full_customer(DataFormat::NEWEST);
+    let (customer, mut decision) = full_customer();
     add(&mut decision);
-    let known = rows(FORMAT_8);
-    let rows = decision_writes(&customer, &decision, FORMAT_8).into_iter().filter(|row| !known.contains(row));
-    rows.map(|row| text(&row)).collect()
+    new_section_rows(&customer, &decision)
 }
 
 #[test]
@@ -145,21 +138,15 @@ fn message_id_that_outlives_its_event_matches_golden_bytes() {
 #[test]
 fn unsigned_values_match_golden_bytes() {
     use baton_model::profile::{Profile, UnsignedValues};
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let unsigned = UnsignedValues { traits: ["plan".to_owned()].into(), locale: true };
     let restated_addresses = [("email".to_owned(), Timestamp::UNIX_EPOCH)].into_iter().collect();
     let profile = Profile { unsigned, restated_addresses, ..known.sections().profile.clone() };
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
-    let known_rows = rows(FORMAT_8);
     decision.sections = SectionSet::PROFILE;
     decision.history = Vec::new();
-    let written = |format| -> Vec<String> {
-        let rows = decision_writes(&customer, &decision, format);
-        rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
-    };
-    assert_eq!(written(DataFormat::STATISTICS), [""; 0], "nodes of format 7 get the layout that they read");
-    let written = written(DataFormat::UNSIGNED_VALUES);
+    let written = new_section_rows(&customer, &decision);
     assert_eq!(written, golden("profile-3.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let loaded = records::load_customer(stored(&directory, "profile-3.txt").as_ref(), known.id()).unwrap().unwrap();
@@ -171,7 +158,7 @@ fn authorities_and_former_addresses_match_golden_bytes() {
     use baton_model::permission::{Preference, StatementBasis};
     use baton_model::profile::{Consent, FormerAddress, Guest, StatedFact};
 
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let mut profile = known.sections().profile.clone();
     let at = Timestamp::UNIX_EPOCH;
     profile.guest =
@@ -197,8 +184,8 @@ fn authorities_and_former_addresses_match_golden_bytes() {
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::PROFILE;
     decision.history.clear();
-    let known_rows = rows(DataFormat::BASE_ROWS);
-    let written = decision_writes(&customer, &decision, DataFormat::PERSONAL_OPT_OUTS);
+    let known_rows = rows();
+    let written = decision_writes(&customer, &decision);
     let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
     assert_eq!(written, golden("profile-4.txt", &written));
     let directory = tempfile::tempdir().unwrap();
@@ -207,20 +194,14 @@ fn authorities_and_former_addresses_match_golden_bytes() {
 
 #[test]
 fn schedule_and_rule_progress_matches_golden_bytes() {
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let served = [("cart".parse().unwrap(), jiff::civil::date(2024, 1, 8).at(9, 0, 0, 123_000_000))];
     let enrolments = Enrolments { served: served.into(), has_stale_rules: true, ..known.sections().enrolments.clone() };
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
-    let known_rows = rows(FORMAT_8);
     decision.sections = SectionSet::ENROLMENTS;
     decision.history = Vec::new();
-    let written = |format| -> Vec<String> {
-        let rows = decision_writes(&customer, &decision, format);
-        rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
-    };
-    assert_eq!(written(DataFormat::ENCODED_SENDS), [""; 0], "who reads no more than that is told as ever");
-    let written = written(DataFormat::SERVED_SCHEDULES);
+    let written = new_section_rows(&customer, &decision);
     assert_eq!(written, golden("schedules-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let keyspace = stored(&directory, "schedules-1.txt");
@@ -230,7 +211,7 @@ fn schedule_and_rule_progress_matches_golden_bytes() {
 
 #[test]
 fn attempt_without_a_provider_matches_golden_bytes() {
-    let customer = full_customer(DataFormat::NEWEST).0;
+    let customer = full_customer().0;
     let written = added(|decision| decision.history = vec![attempt_without_provider()]);
     assert_eq!(written, golden("not-asked-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
@@ -243,7 +224,7 @@ fn attempt_without_a_provider_matches_golden_bytes() {
 
 #[test]
 fn outcome_applied_only_to_its_message_matches_golden_bytes() {
-    let customer = full_customer(DataFormat::NEWEST).0;
+    let customer = full_customer().0;
     let input = HistoryInput::OutcomeNoted { send: samples::RELEASED, outcome: AttemptOutcome::Accepted };
     let row = HistoryRow { input, ..attempt_without_provider() };
     let written = added(|decision| decision.history = vec![row.clone()]);
@@ -255,7 +236,7 @@ fn outcome_applied_only_to_its_message_matches_golden_bytes() {
 
 #[test]
 fn provider_responses_match_golden_bytes() {
-    let customer = full_customer(DataFormat::NEWEST).0;
+    let customer = full_customer().0;
     let provider_reply =
         ProviderReply { provider: "relay".to_owned(), response: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
     let input = |outcome, only_noted| {
@@ -279,7 +260,7 @@ fn provider_responses_match_golden_bytes() {
 
 #[test]
 fn support_actions_match_golden_bytes() {
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let sections = known.sections();
     let enrolment_data = sections.enrolments.live.values().next().unwrap().render_data();
     let send = SendId(4);
@@ -303,9 +284,7 @@ fn support_actions_match_golden_bytes() {
         .map(|(number, input)| HistoryRow { number, input, ..attempt_without_provider() })
         .collect();
     decision.sections = SectionSet::LEDGER;
-    let known_rows = rows(FORMAT_8);
-    let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();
-    let written: Vec<String> = written.filter(|row| !known_rows.contains(row)).map(|row| text(&row)).collect();
+    let written = new_section_rows(&customer, &decision);
     assert_eq!(written, golden("support-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let keyspace = stored(&directory, "support-1.txt");
@@ -317,25 +296,25 @@ fn support_actions_match_golden_bytes() {
 
 #[test]
 fn rows_of_every_format_are_readable() {
-    rows_are_read("records-1.txt", DataFormat::OLDEST);
-    rows_are_read("records-2.txt", DataFormat::ENCODED_SENDS);
-    rows_are_read("records-3.txt", DataFormat::STATISTICS);
-    rows_are_read("records-4.txt", DataFormat::NEWEST);
+    rows_are_read("records-1.txt", earliest_customer());
+    rows_are_read("records-2.txt", earliest_customer());
+    rows_are_read("records-3.txt", full_customer());
+    rows_are_read("records-4.txt", full_customer());
 }
 
 #[test]
 fn golden_base_and_delta_are_readable() {
-    rows_are_read("records-5.txt", DataFormat::BASE_ROWS);
+    rows_are_read("records-5.txt", full_customer());
 
-    let (mut known, mut decision) = full_customer(DataFormat::BASE_ROWS);
-    let mut rows = records::decision_writes(&mut known, &decision, DataFormat::BASE_ROWS);
+    let (mut known, mut decision) = full_customer();
+    let mut rows = records::decision_writes(&mut known, &decision);
     let mut profile = known.sections().profile.clone();
     profile.unsigned.locale = true;
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let mut changed = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     changed.state_rows = known.state_rows.clone();
     decision.sections = SectionSet::PROFILE;
-    rows.extend(records::decision_writes(&mut changed, &decision, DataFormat::BASE_ROWS));
+    rows.extend(records::decision_writes(&mut changed, &decision));
     let of_part =
         |part| text(rows.iter().find(|row| records::customer_row(&row.key).is_some_and(|it| it.1 == part)).unwrap());
     // Another release of the compressor may choose other bytes, so these are only read.
@@ -345,10 +324,9 @@ fn golden_base_and_delta_are_readable() {
 }
 
 #[track_caller]
-fn rows_are_read(name: &str, format: DataFormat) {
+fn rows_are_read(name: &str, (customer, decision): (Customer, Decision)) {
     let directory = tempfile::tempdir().unwrap();
     let keyspace = stored(&directory, name);
-    let (customer, decision) = full_customer(format);
     let id = customer.id();
 
     let loaded = records::load_customer(keyspace.as_ref(), id).unwrap().unwrap();
@@ -514,7 +492,7 @@ fn log_entries_match_golden_bytes() {
         seq: baton_model::ids::Seq(1),
         definitions_version: DefinitionsVersion(2),
         at: Timestamp::from_millisecond(-1).unwrap(),
-        writes: rows(DataFormat::OLDEST),
+        writes: golden_rows("records-1.txt"),
     });
     let bytes = entry::encode(&batch);
     let line = text(&RowWrite { key: bytes::Bytes::new(), value: Some(bytes) });

@@ -6,7 +6,6 @@ use baton_customer::{
     AliasSeal, CrossCustomerRequest, CrossCustomerTask, Customer, CustomerIdentity, Decision, HistoryInput, HistoryRow,
     MergeBatch, MergeCause, MergeClaim, MergeStep, RefusedMerge, SectionSet, StoredCustomer, StoredSections,
 };
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::reason::ReasonCode;
@@ -16,13 +15,11 @@ use jiff::Timestamp;
 
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{
-    attempt_without_provider, stored, text, {FORMAT_8, decision_writes},
-};
+use crate::{attempt_without_provider, section_rows, stored, text};
 
 #[test]
 fn aliases_steps_and_requests_match_golden_bytes() {
-    let (full, base) = full_customer(DataFormat::NEWEST);
+    let (full, base) = full_customer();
     let id = full.id().clone();
     let other = CustomerId::new("ben").unwrap();
     let at = Timestamp::from_second(9).unwrap();
@@ -89,7 +86,7 @@ fn aliases_steps_and_requests_match_golden_bytes() {
         outbox,
         ..base
     };
-    let rows = decision_writes(&customer, &decision, FORMAT_8);
+    let rows = section_rows(&customer, &decision);
     let written: Vec<_> = rows.iter().chain([&merges::settings_write(&settings)]).map(text).collect();
     assert_eq!(written, golden("merges-1.txt", &written));
 

@@ -3,7 +3,6 @@
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
 use baton_governance::SendLedger;
 use baton_model::event_names::EventNames;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::value::{EncodedFields, Value};
 use baton_storage::records::{self, event_names};
@@ -11,14 +10,12 @@ use jiff::Timestamp;
 
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{
-    rows, stored, text, {FORMAT_8, decision_writes},
-};
+use crate::{new_section_rows, stored, text};
 
 #[test]
 fn inbox_positions_and_event_names_match_golden_bytes() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let mut ledger = SendLedger::default();
     ledger.reserve_inbox_position(SendId(2), at, None);
     ledger.reserve_inbox_position(SendId(1), at, Some(at));
@@ -29,10 +26,8 @@ fn inbox_positions_and_event_names_match_golden_bytes() {
     let fields = EncodedFields::from_iter([("total".to_owned(), Value::Int(1))]);
     names.count("Paid", &fields, &fields, at);
 
-    let known_rows = rows(FORMAT_8);
-    let mut written = decision_writes(&customer, &decision, FORMAT_8);
-    written.push(event_names::write(&names));
-    let written: Vec<String> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
+    let mut written = new_section_rows(&customer, &decision);
+    written.push(text(&event_names::write(&names)));
     assert_eq!(written, golden("messages-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let read = stored(&directory, "messages-1.txt");

@@ -3,7 +3,6 @@
 
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
 use baton_governance::{AttemptOutcome, SendContents};
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::inbox::InboxMessage;
 use baton_model::opt_out::{NumberOptOut, OptOutNumber};
@@ -15,9 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{
-    rows, stored, text, {FORMAT_8, decision_writes},
-};
+use crate::{new_section_rows, stored, text};
 
 #[test]
 fn numbers_and_ids_match_golden_bytes() {
@@ -65,7 +62,7 @@ fn items_and_the_outcomes_with_contents_match_golden_bytes() {
 
 #[test]
 fn newer_reports_match_golden_bytes() {
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let mut ledger = known.sections().ledger.clone();
     let sends: Vec<_> = ledger.sends().iter().collect();
     for mut send in [true, false].map(|is_over| sends.iter().find(|send| send.is_final() == is_over).unwrap().clone()) {
@@ -84,9 +81,7 @@ fn newer_reports_match_golden_bytes() {
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
-    let known_rows = rows(FORMAT_8);
-    let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();
-    let written: Vec<String> = written.filter(|row| !known_rows.contains(row)).map(|row| text(&row)).collect();
+    let written = new_section_rows(&customer, &decision);
     assert_eq!(written, golden("reports-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let read = records::load_customer(stored(&directory, "reports-1.txt").as_ref(), known.id()).unwrap().unwrap();

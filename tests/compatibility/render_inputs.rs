@@ -1,7 +1,6 @@
 //! What a send was rendered from, of format 8.
 
 use baton_customer::{HistoryInput, HttpCall, RenderInputs};
-use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Fields, Value};
@@ -13,7 +12,7 @@ use crate::{stored, text};
 
 #[test]
 fn render_inputs_match_golden_bytes() {
-    let (customer, decision) = full_customer(DataFormat::NEWEST);
+    let (customer, decision) = full_customer();
     let event = decision.history.iter().find_map(|row| match &row.input {
         HistoryInput::Event { event, .. } => Some(event.clone()),
         _ => None,

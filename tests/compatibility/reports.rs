@@ -1,16 +1,15 @@
 //! What the reports of broadcasts added to format 10.
 
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
-use baton_model::format::DataFormat;
 use baton_model::tracking::OpenedBy;
 use baton_stats::MailboxProvider::{Gmail, Gmx, Icloud, Other, Outlook, Yahoo};
-use baton_stats::{CounterDelta, CounterKey, CounterKind, CounterValue, StatsScope, StatsSubject};
+use baton_stats::{CounterKey, CounterKind, StatsScope};
 use baton_storage::records;
 
 use crate::analytics::check_statistics;
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{FORMAT_8, decision_writes, rows, stored, text};
+use crate::{new_section_rows, stored};
 
 fn counters() -> impl Iterator<Item = (StatsScope, CounterKey)> {
     let measures = [
@@ -33,27 +32,15 @@ fn statistics_of_reports_match_golden_bytes() {
 }
 
 #[test]
-fn format_9_gets_none_of_the_statistics_of_reports() {
-    let in_format_9 = |(scope, key)| {
-        let subject = StatsSubject::unversioned(scope);
-        CounterDelta { subject, at: None, key, amount: CounterValue::from_count(1) }.in_format(DataFormat(9))
-    };
-    let kept: Vec<_> = counters().filter_map(in_format_9).map(|it| (it.key.measure, it.key.mailbox)).collect();
-    assert_eq!(kept, [(CounterKind::Unknown, None), (CounterKind::NotSent("consent".to_owned()), None)]);
-}
-
-#[test]
 fn opens_by_machines_match_golden_bytes() {
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+    let (known, mut decision) = full_customer();
     let mut ledger = known.sections().ledger.clone();
     let opened = ledger.sends().ended().iter().next().unwrap();
     ledger.set_opened_by(opened.id, OpenedBy::Machine);
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
-    let known_rows = rows(FORMAT_8);
-    let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();
-    let written: Vec<_> = written.filter(|row| !known_rows.contains(row)).map(|row| text(&row)).collect();
+    let written = new_section_rows(&customer, &decision);
     assert_eq!(written, golden("machine-opens-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let read = records::load_customer(stored(&directory, "machine-opens-1.txt").as_ref(), known.id()).unwrap().unwrap();

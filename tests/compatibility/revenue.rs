@@ -6,7 +6,6 @@ use baton_customer::{
     CountedOrder, Enrolments, MergeBatch, MergeHandover, Participant, ParticipantKind, ParticipantOwner,
 };
 use baton_journey::text::SourceText;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{
@@ -70,7 +69,7 @@ fn participants_match_golden_bytes() {
     enrolments.experiments.absorbed.push((StatsScope::Journey("a".parse().unwrap()), side));
     enrolments.experiments.participants =
         [ParticipantKind::Side, ParticipantKind::Customer, ParticipantKind::Enrolment].map(participant).into();
-    check_enrolments(&enrolments, DataFormat::REVENUE, "experiments-3.txt");
+    check_enrolments(&enrolments, "experiments-3.txt");
 }
 
 /// The golden bytes also pin how the design of a trial is computed.
@@ -89,7 +88,7 @@ fn counted_orders_and_participants_of_trials_match_golden_bytes() {
         ..participant(ParticipantKind::Side)
     });
     enrolments.analytics.orders.push(order());
-    check_enrolments(&enrolments, DataFormat::ORDER_KEYS, "experiments-4.txt");
+    check_enrolments(&enrolments, "experiments-4.txt");
 }
 
 #[test]

@@ -6,18 +6,17 @@ use baton_customer::{
     Customer, EventFields, EventTrack, SectionSet, SegmentMemberships, StoredCustomer, StoredRuleState, StoredSections,
     TrackedEvent,
 };
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::value::{Fields, Value};
 use baton_storage::records;
 
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{decision_writes, stored, text};
+use crate::{section_rows, stored, text};
 
 #[test]
 fn rule_state_matches_golden_bytes() {
-    let (known, decision) = full_customer(DataFormat::NEWEST);
+    let (known, decision) = full_customer();
     let plain =
         TrackedEvent { at: decision.at, number: InputNumber(7), id: None, value: None, fields: None, is_unknown: true };
     let properties = Fields::from_iter([("total".to_owned(), Value::from(1))]).into();
@@ -45,7 +44,7 @@ fn rule_state_matches_golden_bytes() {
 
     let sections = SectionSet::SEGMENTS.with(SectionSet::RULES).with(SectionSet::RULES_POSITION);
     let decision = baton_customer::Decision { sections, history: Vec::new(), ..decision };
-    let rows = decision_writes(&customer, &decision, DataFormat::RULE_STATE);
+    let rows = section_rows(&customer, &decision);
     let written: Vec<_> = rows[..3].iter().map(text).collect();
     assert_eq!(written, golden("rules-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();

@@ -17,7 +17,6 @@ use baton_model::decision::{
 };
 use baton_model::event::EventKind;
 use baton_model::explain::{RuleExplanation, RuleOperand};
-use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{
     ClusterId, DefinitionsVersion, EnrolmentId, Epoch, NodeId, ReplicaId, Run, SendId, ShardId, Visit,
@@ -86,7 +85,7 @@ fn event(number: u64, kind: EventKind) -> Arc<StoredEvent> {
     })
 }
 
-fn profile(format: DataFormat) -> Profile {
+fn profile(has_times: bool) -> Profile {
     let stated = at(4);
     let known = Profile {
         traits: fields(),
@@ -106,7 +105,7 @@ fn profile(format: DataFormat) -> Profile {
         zone_changed_at: Some(at(7)),
         ..Profile::default()
     };
-    if format < DataFormat::STATED_TIMES {
+    if !has_times {
         return known;
     }
     let times =
@@ -194,7 +193,7 @@ fn enrolments() -> Enrolments {
     }
 }
 
-fn ledger(format: DataFormat) -> SendLedger {
+fn ledger(has_addresses: bool) -> SendLedger {
     let epoch = Epoch(70_000);
     let hold = Some(AttemptDeferral { reason: reason(), wake: Some(at(23)) });
     let states = [
@@ -243,7 +242,7 @@ fn ledger(format: DataFormat) -> SendLedger {
                 complained: Some(at(42)),
             }
             .into(),
-            went_to: (format >= DataFormat::SEND_ADDRESSES).then_some(AddressHash(0x0123_4567)),
+            went_to: has_addresses.then_some(AddressHash(0x0123_4567)),
         });
     let cooldowns =
         [(id("ticket"), Cooldown::RuleTrue { next_flip: Some(at(43)) }), (id("vip"), Cooldown::RuleFalseSince(at(44)))];
@@ -403,8 +402,17 @@ fn decision_records() -> Vec<DecisionRecord> {
     (1..).zip(verdicts()).zip(causes.into_iter().cycle()).map(record).collect()
 }
 
-/// Returns the sample customer, and a decision that writes all their rows. Omits what `format` cannot store.
-pub fn full_customer(format: DataFormat) -> (Customer, Decision) {
+/// Returns the sample customer, and a decision that writes all their rows.
+pub fn full_customer() -> (Customer, Decision) {
+    customer_with(profile(true), ledger(true))
+}
+
+/// The same without the times of traits and the addresses of sends, which formats 1 to 3 do not store.
+pub fn earliest_customer() -> (Customer, Decision) {
+    customer_with(profile(false), ledger(false))
+}
+
+fn customer_with(profile: Profile, ledger: SendLedger) -> (Customer, Decision) {
     let history = inputs();
     let head = CustomerHead {
         at: at(52),
@@ -417,14 +425,14 @@ pub fn full_customer(format: DataFormat) -> (Customer, Decision) {
     };
     let sections = StoredSections {
         head,
-        profile: profile(format),
+        profile,
         segments: SegmentMemberships {
             members: [(id("vip"), at(53))].into(),
             flips: [(id("vip"), at(54))].into(),
             undecided: Vec::new(),
         },
         enrolments: enrolments(),
-        ledger: ledger(format),
+        ledger,
         marks: RetentionMarks { marks: [RetentionMark { at: at(55), input: InputNumber(1), record: 2 }].into() },
         timers: ArmedTimers { armed: timers() },
         failures: DecisionFailures {

@@ -1,10 +1,9 @@
 //! Golden-byte tests for statistics, the index of customers who need attention, and experiment assignments.
 
 use baton_customer::{
-    ConversionWatch, Customer, EnrolmentVariant, Enrolments, ExperimentState, HoldoutSide, SectionSet, StoredCustomer,
-    StoredSections, UnitTrial,
+    ConversionWatch, Customer, Decision, EnrolmentVariant, Enrolments, ExperimentState, HoldoutSide, SectionSet,
+    StoredCustomer, StoredSections, UnitTrial,
 };
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
@@ -17,9 +16,7 @@ use jiff::tz::TimeZone;
 
 use crate::golden::golden;
 use crate::samples::full_customer;
-use crate::{
-    rows, stored, text, {FORMAT_8, decision_writes},
-};
+use crate::{decision_writes, golden_rows, new_section_rows, stored, text};
 
 fn variant() -> VariantRef {
     VariantRef { split: "tone".parse().unwrap(), id: "warm".to_owned() }
@@ -79,7 +76,7 @@ fn statistics_match_golden_bytes() {
     let journal = stored(&directories[0], "journal-1.txt");
     assert_eq!(records::gauge_coverage(journal.as_ref()).unwrap(), Some(GaugeCoverage::Complete));
     let written: Vec<_> = records::fold_journal(journal.as_ref(), &calendar).unwrap().writes.iter().map(text).collect();
-    // The pages of the last release have more: they count experiments by the hour, too.
+    // The pages of `figures-1.txt` have more: they count experiments by the hour, too.
     assert_eq!(written, golden("figures-2.txt", &written));
     let pages = stored(&directories[1], "figures-1.txt");
     for (time, step) in [(None, true), (Some(TimeGrain::Day), false), (Some(TimeGrain::Hour), true)] {
@@ -92,20 +89,28 @@ fn statistics_match_golden_bytes() {
     }
 }
 
-/// Checks the rows of a customer who has nothing but these enrolments against a golden file, and reads them back.
-pub(crate) fn check_enrolments(enrolments: &Enrolments, format: DataFormat, name: &str) {
-    let (known, mut decision) = full_customer(DataFormat::NEWEST);
+/// Returns a customer who has nothing but these enrolments, and the decision that writes them.
+pub(crate) fn with_only(enrolments: &Enrolments) -> (Customer, Decision) {
+    let (known, decision) = full_customer();
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
-    decision.sections = SectionSet::ENROLMENTS;
-    decision.history = Vec::new();
-    let known_rows = rows(FORMAT_8);
-    let directory = tempfile::tempdir().unwrap();
-    let written = decision_writes(&customer, &decision, format);
+    (customer, Decision { sections: SectionSet::ENROLMENTS, history: Vec::new(), ..decision })
+}
+
+/// Checks the rows of such a customer against a golden file, and reads them back.
+pub(crate) fn check_enrolments(enrolments: &Enrolments, name: &str) {
+    let (customer, decision) = with_only(enrolments);
+    let known_rows = golden_rows("records-4.txt");
+    let written = decision_writes(&customer, &decision);
     let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
     assert_eq!(written, golden(name, &written));
-    let loaded = records::load_customer(stored(&directory, name).as_ref(), known.id()).unwrap().unwrap();
-    assert_eq!(loaded.sections().enrolments, enrolments);
+    assert_eq!(read_enrolments(name), *enrolments);
+}
+
+pub(crate) fn read_enrolments(name: &str) -> Enrolments {
+    let directory = tempfile::tempdir().unwrap();
+    let loaded = records::load_customer(stored(&directory, name).as_ref(), full_customer().0.id()).unwrap().unwrap();
+    loaded.sections().enrolments.clone()
 }
 
 /// All that format 7 can store of experiments.
@@ -127,26 +132,24 @@ pub(crate) fn with_experiments() -> Enrolments {
     let trial = Some(trial(false, ConversionWatch::Enrolment));
     let assignments = vec![EnrolmentVariant { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
     let experiments = ExperimentState { holdouts: trials.map(side).into(), assignments, ..ExperimentState::default() };
-    Enrolments { experiments, ..full_customer(DataFormat::NEWEST).0.sections().enrolments.clone() }
+    Enrolments { experiments, ..full_customer().0.sections().enrolments.clone() }
 }
 
 #[test]
-fn experiments_match_golden_bytes() {
-    check_enrolments(&with_experiments(), DataFormat::STATISTICS, "experiments-1.txt");
+fn experiments_of_layout_version_3_are_read() {
+    assert_eq!(read_enrolments("experiments-1.txt"), with_experiments());
 }
 
 #[test]
 fn unknown_messages_match_golden_bytes() {
-    let (known, mut decision) = full_customer(DataFormat::STATISTICS);
+    let (known, mut decision) = full_customer();
     let at = jiff::Timestamp::UNIX_EPOCH;
     let ledger = known.sections().ledger.clone().with_unknown([(SendId(1), at)].into());
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
-    let known_rows = rows(DataFormat::STATISTICS);
     let directory = tempfile::tempdir().unwrap();
-    let mut written = decision_writes(&customer, &decision, DataFormat::UNKNOWN_COUNTED);
-    written.retain(|row| !known_rows.contains(row));
+    let mut written = new_section_rows(&customer, &decision);
     let mut entry = StatsJournalEntry::default();
     entry.add(CounterDelta {
         subject: StatsSubject { scope: StatsScope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(300) },
@@ -154,7 +157,7 @@ fn unknown_messages_match_golden_bytes() {
         key: CounterKey::new(CounterKind::Unknown),
         amount: CounterValue::from_count(1),
     });
-    let written: Vec<_> = written.iter().chain([&records::journal_write(1, &entry)]).map(text).collect();
+    written.push(text(&records::journal_write(1, &entry)));
     assert_eq!(written, golden("unknown-1.txt", &written));
     let loaded = records::load_customer(stored(&directory, "unknown-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*loaded.sections().ledger, ledger);

@@ -1,7 +1,6 @@
 //! The rows about subscribers and erased addresses, of format 10.
 
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, Customer, StoredCustomer, StoredSections};
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::identity::{IdentityStatus, MergeSettings, SubscriberMerging};
 use baton_model::permission::{Preference, StatementBasis};
@@ -27,18 +26,17 @@ fn rows_about_subscribers_match_golden_bytes() {
     let settings = MergeSettings { subscribers: SubscriberMerging::On, ..MergeSettings::default() };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let erased = vec![SuppressionChange::MarkErased(ListKey(9))];
-    let (mut rows, _) =
-        suppression_list::apply(&*stored(&directories[0], "addresses-1.txt"), erased, at, DataFormat(10)).unwrap();
+    let (mut rows, _) = suppression_list::apply(&*stored(&directories[0], "addresses-1.txt"), erased, at).unwrap();
     rows.extend([merges::request_write(&request), merges::settings_write(&settings)]);
 
-    let (known, mut decision) = full_customer(DataFormat(10));
+    let (known, mut decision) = full_customer();
     let mut profile = Profile { identity: IdentityStatus::Provisional, ..Profile::default() };
     let consent = StatedFact::new(Preference::Consent("ads".parse().unwrap(), Consent::Granted), at, "");
     profile.record(StatedFact { authority: StatementBasis::Imported(7), ..consent });
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let subscriber = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.history.clear();
-    rows.extend(decision_writes(&subscriber, &decision, DataFormat(10)));
+    rows.extend(decision_writes(&subscriber, &decision));
 
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("subscribers-1.txt", &written));

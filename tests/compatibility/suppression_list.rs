@@ -1,6 +1,5 @@
 //! The rows of the suppression list, of format 8, and the changes that nodes send each other.
 
-use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::suppression::{
     CanonicalAddress, ImportId, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
@@ -40,8 +39,7 @@ fn entries_and_token_owners_match_golden_bytes() {
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
 
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (written, _) =
-        rows::apply(stored(&directories[0], "items-1.txt").as_ref(), changes, at, DataFormat(8)).unwrap();
+    let (written, _) = rows::apply(stored(&directories[0], "items-1.txt").as_ref(), changes, at).unwrap();
     let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
     assert_eq!(written, golden("suppression-list-1.txt", &written));
     let read = stored(&directories[1], "suppression-list-1.txt");
@@ -54,7 +52,7 @@ fn entries_and_token_owners_match_golden_bytes() {
 }
 
 #[test]
-fn an_entry_says_since_when_it_was_active_from_format_9() {
+fn an_entry_says_since_when_it_was_active() {
     let state = |second| {
         let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+49301".to_owned() };
         let at = Timestamp::from_second(second).ok();
@@ -70,10 +68,8 @@ fn an_entry_says_since_when_it_was_active_from_format_9() {
     };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
-    let write =
-        |format| rows::apply(empty.as_ref(), vec![state(1), state(2)], Timestamp::MAX, DataFormat(format)).unwrap().0;
-    assert_eq!(write(8)[0].value.as_ref().unwrap()[0], 1);
-    let written: Vec<_> = write(9).iter().map(text).collect();
+    let (written, _) = rows::apply(empty.as_ref(), vec![state(1), state(2)], Timestamp::MAX).unwrap();
+    let written: Vec<_> = written.iter().map(text).collect();
     assert_eq!(written, golden("suppression-list-2.txt", &written));
     let record = rows::record(stored(&directories[1], "suppression-list-2.txt").as_ref(), ListKey(1)).unwrap().unwrap();
     assert_eq!(record.entries[0].active_since, Timestamp::from_second(1).ok());
@@ -96,13 +92,8 @@ fn imported_entry_matches_golden_bytes() {
         statement,
         import: ImportId::from_name("list.csv").0,
     };
-    let (writes, _) = rows::apply(
-        stored(&directories[0], "items-1.txt").as_ref(),
-        vec![import],
-        Timestamp::UNIX_EPOCH,
-        DataFormat(9),
-    )
-    .unwrap();
+    let (writes, _) =
+        rows::apply(stored(&directories[0], "items-1.txt").as_ref(), vec![import], Timestamp::UNIX_EPOCH).unwrap();
     let written: Vec<_> = writes.iter().map(text).collect();
     assert_eq!(written, golden("suppression-list-3.txt", &written));
     let mut record =

@@ -15,7 +15,6 @@ use baton_journey::library::DefinitionsLibrary;
 use baton_journey::publish::publish_onto;
 use baton_journey::text::SourceText;
 use baton_model::event::EventKind;
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
@@ -140,7 +139,7 @@ impl Subscriber {
     /// Decides a command, stores its rows and delivers its messages.
     fn decide(&mut self, command: CustomerCommand) {
         let decision = self.customer.apply(command, &environment(&self.library, &self.settings, self.now));
-        self.rows.write(decision_writes(&mut self.customer, &decision, DataFormat::NEWEST));
+        self.rows.write(decision_writes(&mut self.customer, &decision));
         for change in decision.outbox {
             if let OutboxChange::Release(send) = change {
                 self.decide(CustomerCommand::Permit { send, epoch: Epoch(1) });

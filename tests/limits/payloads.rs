@@ -2,7 +2,6 @@
 
 use std::fmt::Write;
 
-use baton_model::format::DataFormat;
 use baton_model::source::SourcePayload;
 use baton_source::{Source, SourceDocument, read_body};
 use serde_json::{Value, json};
@@ -55,10 +54,7 @@ fn a_large_value_is_not_copied_for_each_item() {
         let source = source(json!({"each": "body.items", "events": [line]}));
         let body = format!(r#"{{"id":"ada","items":{},"large":{large}}}"#, json::list("0", 2 * items));
         let payload = SourcePayload { body: body.clone().into(), ..SourcePayload::default() };
-        let mapped = AllocationLimit::for_input(body.len())
-            .check(field, || source.map(&payload, DataFormat::NEWEST))
-            .unwrap()
-            .unwrap();
+        let mapped = AllocationLimit::for_input(body.len()).check(field, || source.map(&payload)).unwrap().unwrap();
         assert_eq!(mapped.drafts.len() + mapped.unmapped.len(), items + 1, "{field}");
     }
 }
@@ -67,6 +63,6 @@ fn a_large_value_is_not_copied_for_each_item() {
 fn a_batch_of_cloud_events_ends_at_the_limit_of_items() {
     let source = source(json!({"format": "cloudevents"}));
     let payload = SourcePayload { body: json::list("0", MIB).into(), ..SourcePayload::default() };
-    let mapped = AllocationLimit::for_input(MIB).check("numbers", || source.map(&payload, DataFormat::NEWEST)).unwrap();
+    let mapped = AllocationLimit::for_input(MIB).check("numbers", || source.map(&payload)).unwrap();
     assert!(mapped.unwrap_err().0.contains("more than 10000 items"));
 }

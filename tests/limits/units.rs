@@ -4,7 +4,6 @@
 use baton_customer::{Customer, CustomerCommand, ProviderReply};
 use baton_governance::AttemptOutcome;
 use baton_model::event::EventKind;
-use baton_model::format::DataFormat;
 use baton_storage::records::{decision_writes, load_customer_lazily};
 use benches_core::memory::InMemoryRows;
 use benches_core::shop::{ExampleShop, event};
@@ -28,9 +27,7 @@ fn decisions_stay_within_their_costs() {
         (EventKind::Identify, "identify", 140, 26_500, 39),
         (EventKind::Track, "Paid", 750, 157_000, 220),
     ] {
-        let mut customer = shop
-            .build_history(20, |customer, decision| drop(decision_writes(customer, decision, DataFormat::NEWEST)))
-            .0;
+        let mut customer = shop.build_history(20, |customer, decision| drop(decision_writes(customer, decision))).0;
         let commands: Vec<_> =
             (0..UNITS).map(|number| event(&number.to_string(), kind, name, &json!({"n": number}))).collect();
         let mut sizes = Vec::with_capacity(64 * UNITS);
@@ -63,7 +60,7 @@ fn loading_a_customer_allocates_little_whatever_their_history() {
 fn decide(shop: &ExampleShop, customer: &mut Customer, command: CustomerCommand, sizes: &mut Vec<usize>) {
     let environment = shop.environment(ExampleShop::morning());
     let decision = customer.apply(command, &environment);
-    let rows = decision_writes(customer, &decision, DataFormat::NEWEST);
+    let rows = decision_writes(customer, &decision);
     sizes.extend(rows.iter().map(|row| row.key.len() + row.value.as_deref().map_or(0, <[u8]>::len)));
     for change in decision.outbox {
         if let baton_customer::OutboxChange::Release(send) = change {

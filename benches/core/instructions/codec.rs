@@ -3,7 +3,6 @@
 
 use baton_customer::CustomerCommand;
 use baton_model::event::EventKind;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
 use baton_shard_protocol::entry::{GroupEntry, RowBatch};
 use baton_storage::entry;
@@ -39,14 +38,14 @@ pub fn count() {
     crate::case(
         "codec/decision_written",
         || customer.clone(),
-        |mut customer| (decision_writes(&mut customer, &decision, DataFormat::NEWEST), customer),
+        |mut customer| (decision_writes(&mut customer, &decision), customer),
     );
     let batch = GroupEntry::Batch(RowBatch {
         epoch: Epoch(1),
         seq: Seq(1),
         definitions_version: DefinitionsVersion(1),
         at: ExampleShop::morning(),
-        writes: decision_writes(&mut customer, &decision, DataFormat::NEWEST),
+        writes: decision_writes(&mut customer, &decision),
     });
     crate::case("codec/entry_there_and_back", || (), |()| entry::decode(&entry::encode(&batch)));
     let (memory, id) = InMemoryRows::for_customer(&shop, HISTORY);

@@ -2,7 +2,6 @@
 
 use baton_customer::Customer;
 use baton_model::event::EventKind;
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_storage::records::{decision_writes, timers_between};
 use benches_core::memory::InMemoryRows;
@@ -34,7 +33,7 @@ pub fn count() {
         let mut customer = Customer::new(CustomerId::new(&format!("customer-{number}")).expect("it is short"));
         let begins = event("begin", EventKind::Track, "Wait Begun", &json!({}));
         let decision = customer.apply(begins, &shop.environment(now));
-        memory.write(decision_writes(&mut customer, &decision, DataFormat::NEWEST));
+        memory.write(decision_writes(&mut customer, &decision));
     }
     let until = now + SignedDuration::from_hours(2);
     let due = || timers_between(&memory, Timestamp::MIN, until, CUSTOMERS);

@@ -20,7 +20,6 @@ use baton_customer::{
     PermitResponse, RenderInputs,
 };
 use baton_model::decision::DecisionOutcome;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
@@ -266,16 +265,14 @@ impl ActiveCustomer {
         let started = context.machine_now();
         let decide = || {
             context.with_environment(at, |environment| {
-                let before = context.writes_stats.get().then(|| customer.stats_baseline());
+                let before = customer.stats_baseline();
                 let baseline = context.writes_feed.get().then(|| customer.feed_baseline());
                 let decision = customer.apply_in_slices(command, environment);
-                let format = context.conversion.get().format(environment.settings.format);
-                let mut rows = DecisionRows::new(customer, &decision, format);
+                let mut rows = DecisionRows::new(customer, &decision);
                 rows.writes.extend(render_input_writes(context, customer.id(), &decision, environment));
-                if context.writes_address_index.get() {
-                    rows.writes.extend(records::address_writes(customer.id(), &decision.addresses));
-                    rows.writes.extend(records::set_writes(customer.id(), &decision.sets));
-                }
+
+                rows.writes.extend(records::address_writes(customer.id(), &decision.addresses));
+                rows.writes.extend(records::set_writes(customer.id(), &decision.sets));
                 if let Some(items) = baseline.and_then(|baseline| customer.feed_items(&baseline, &decision)) {
                     rows.feed = vec![CustomerFeedEntry {
                         subject: FeedSubject::Customer(customer.id().clone()),
@@ -283,9 +280,8 @@ impl ActiveCustomer {
                         items,
                     }];
                 }
-                if let Some(before) = before {
-                    rows.add_stats(&before, customer, &decision, environment);
-                }
+
+                rows.add_stats(&before, customer, &decision, environment);
                 (decision, rows)
             })
         };
@@ -400,9 +396,6 @@ fn render_input_writes(
     decision: &Decision,
     environment: &DecisionEnvironment<'_>,
 ) -> Vec<RowWrite> {
-    if environment.settings.format < DataFormat::RENDER_INPUTS {
-        return Vec::new();
-    }
     let given = if let CommandResponse::Permit(PermitResponse::Given(permit)) = &decision.response {
         Some(&**permit)
     } else {

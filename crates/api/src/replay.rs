@@ -18,6 +18,8 @@ pub struct ReplayedDecisions {
     pub records: Vec<DecisionRecord>,
     /// The customer's first inputs have expired, so the replay started later.
     pub is_truncated: bool,
+    /// The replay was meant to repeat the original decisions, but may differ from them.
+    pub is_approximate: bool,
 }
 
 /// Loads all retained inputs of a customer.
@@ -42,11 +44,12 @@ pub async fn replay_history(
     until: Timestamp,
 ) -> Result<ReplayedDecisions, QueryError> {
     let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
+    let is_approximate = matches!(documents, ReplayDocuments::Original(_)) && recorded.is_approximate();
     let settings = without_pauses(customers.settings());
     let cluster = customers.cluster;
     let records = blocking(move || replay(recorded, documents, cluster, &settings, until)).await?;
     let records = records.map_err(|error| QueryError::Invalid { field: "until", message: error.to_string() })?;
-    Ok(ReplayedDecisions { records, is_truncated: begins_late })
+    Ok(ReplayedDecisions { records, is_truncated: begins_late, is_approximate })
 }
 
 /// Replays a customer's decisions up to `until`, with the documents that were in effect at the time.

@@ -12,9 +12,17 @@ use baton_wire::instant;
 use baton_wire::pb::google;
 use baton_wire::pb::v1 as pb;
 
-/// The note for a history whose earliest events have been deleted.
-pub(crate) const TRUNCATED_HISTORY_NOTE: &str =
-    "\nthis customer's earliest events are no longer stored, so the decisions that they caused are missing";
+/// Returns the lines that say why a replay may differ from what happened. Each begins with a line break.
+pub(crate) fn replay_notes(begins_late: bool, approximate: bool) -> String {
+    let notes = [
+        (
+            begins_late,
+            "\nthis customer's earliest events are no longer stored, so the decisions that they caused are missing",
+        ),
+        (approximate, "\nthis is approximate: inputs from before data format 10 were replayed with today's rules"),
+    ];
+    notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect()
+}
 
 /// Formats a timestamp. Returns an empty string if it is missing or invalid.
 pub fn format_time(instant: Option<google::Timestamp>) -> String {

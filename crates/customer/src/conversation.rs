@@ -11,7 +11,6 @@ use baton_model::conversation::{
     labels_of,
 };
 use baton_model::email_reply::strip_quotations;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::printable::one_line;
@@ -41,7 +40,7 @@ pub(crate) fn edit<'t>(turn: &'t mut Turn<'_>) -> &'t mut Conversation {
 
 /// Opens the conversation if the event is a message that a person should read.
 pub(crate) fn receive(turn: &mut Turn<'_>, event: &StoredEvent) {
-    let Some(channel_type) = channel_type_of(event).filter(|_| has_conversations(turn)) else { return };
+    let Some(channel_type) = channel_type_of(event) else { return };
     let properties = &event.properties;
     let needs_reply = properties.text("keyword").is_none() && !properties.contains(SURVEY_ANSWER);
     if is_automatic(properties)
@@ -83,9 +82,6 @@ fn summary(event: &StoredEvent, channel_type: &str) -> MessageSummary {
 
 /// Opens the conversation for an `escalate` step, whose pause ends at `until` at the latest.
 pub(crate) fn escalate(turn: &mut Turn<'_>, journey: &Journey, step: &ApprovalStep, until: Option<Timestamp>) {
-    if !has_conversations(turn) {
-        return;
-    }
     let at = turn.at;
     let by = Owner::new(journey.id.as_str()).ok().filter(|_| step.pauses_messages);
     let pause =
@@ -155,8 +151,4 @@ fn has_failed(send: &OutboundMessage) -> bool {
     matches!(send.state, SendState::Dead { .. })
         || (send.is_final() && !send.may_arrive())
         || reports.bounced.or(reports.undelivered).is_some()
-}
-
-fn has_conversations(turn: &Turn<'_>) -> bool {
-    turn.environment.settings.format >= DataFormat::CONVERSATIONS
 }

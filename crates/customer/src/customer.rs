@@ -22,7 +22,6 @@ use std::sync::Arc;
 
 use baton_governance::Provenance;
 use baton_model::decision::DecisionCause;
-use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, HistorySource as _};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
@@ -241,15 +240,14 @@ impl Customer {
                 let link = merge::subscribers::request(&turn);
                 let Turn { state, output, budget, at, .. } = turn;
                 let work = budget.spent();
-                let format = environment.settings.format;
                 // A catch-up repeats its step until the customer has the version.
                 if !is_catch_up && self.is_no_op_adoption(&state, &output, &finished) {
                     // The state of new rules is still saved, so that the next decision need not rebuild it from the
                     // history.
-                    let sections = self.log.save_rules(&self.state.head, &self.state.head, false, format);
+                    let sections = self.log.save_rules(&self.state.head, &self.state.head, false);
                     return Decision { sections, ..empty_decision(at, response, work) };
                 }
-                let mut decision = self.commit(state, output, DecisionParts { response, finished, at, work, format });
+                let mut decision = self.commit(state, output, DecisionParts { response, finished, at, work });
                 decision.requests.extend(link);
                 decision
             }
@@ -269,7 +267,7 @@ impl Customer {
     fn begin_turn<'a>(&'a mut self, environment: &'a DecisionEnvironment<'a>) -> Turn<'a> {
         let at = baton_model::time::to_millis(environment.at).max(self.state.head.at);
         let current = Arc::clone(environment.library.current());
-        let state = self.state_at(at, environment.settings.format);
+        let state = self.state_at(at);
         let pinned = state.enrolments.live.values();
         let pinned = pinned.filter_map(|it| Some((&*environment.library.version(it.version)?.selectors, &it.journey)));
         let is_short = self.log.is_short();
@@ -306,14 +304,10 @@ impl Customer {
     /// Returns the state in which a decision begins.
     ///
     /// Traits that were stored without a time are dated to the customer's previous decision.
-    fn state_at(&mut self, at: Timestamp, format: DataFormat) -> CustomerState {
+    fn state_at(&self, at: Timestamp) -> CustomerState {
         let mut state = self.state.clone();
         if state.profile.lacks_trait_times() {
             Arc::make_mut(&mut state.profile).backfill_trait_times(state.head.at);
-            if format < DataFormat::STATED_TIMES {
-                // This format cannot store the times, so the profile must not count as changed.
-                self.state.profile = Arc::clone(&state.profile);
-            }
         }
         state.head.at = at;
         state
@@ -334,8 +328,8 @@ impl Customer {
 
     /// Replaces the customer's state with the turn's, and builds the decision.
     fn commit(&mut self, mut state: CustomerState, output: TurnOutput, parts: DecisionParts) -> Decision {
-        let DecisionParts { response, finished, at, work, format } = parts;
-        let is_silent = format >= DataFormat::ERASURES && !output.rows.iter().any(|row| row.input.is_activity());
+        let DecisionParts { response, finished, at, work } = parts;
+        let is_silent = !output.rows.iter().any(|row| row.input.is_activity());
         let last_active =
             Some(self.state.head.last_active()).filter(|active_at| Timestamp::MIN < *active_at && *active_at < at);
         state.head.silent_since = last_active.filter(|_| is_silent);
@@ -344,7 +338,7 @@ impl Customer {
             self.log.rules.remove_before(state.head.first_input);
             self.log.remove_before(state.head.first_input);
         }
-        let rules = self.log.save_rules(&self.state.head, &state.head, removed.affects_rules, format);
+        let rules = self.log.save_rules(&self.state.head, &state.head, removed.affects_rules);
         let sections = state.changed_since(&self.state).with(rules);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
         let queue = state.enrolments.queue_change_since(&self.state.enrolments);
@@ -398,7 +392,6 @@ struct DecisionParts {
     finished: FinishOutput,
     at: Timestamp,
     work: u64,
-    format: DataFormat,
 }
 
 /// A decision that changes nothing.

@@ -27,8 +27,8 @@ pub(crate) struct Digest {
     pub items: Vec<Value>,
     /// How many items a message shows at most.
     pub shown_max: usize,
-    /// The origin of each item, followed by those of the items that were only counted. `None` below data format
-    /// 10.
+    /// The origin of each item, followed by those of the items that were only counted. `None` in a digest that was
+    /// begun below format 10.
     pub origins: Option<Vec<ItemOrigin>>,
 }
 

@@ -28,7 +28,7 @@ pub struct HistoryRow {
     pub at: Timestamp,
     /// The documents it was decided under.
     pub version: DefinitionsVersion,
-    /// The data format whose rules decided it. `None` below [`DataFormat::INPUT_FORMATS`].
+    /// The data format whose rules decided it. Rows that were stored below format 10 have none.
     pub format: Option<DataFormat>,
     /// The input itself.
     pub input: HistoryInput,

@@ -10,7 +10,6 @@ pub(crate) mod device;
 mod group;
 pub(crate) mod imported;
 mod last_seen;
-mod older_formats;
 pub(crate) mod parts;
 pub(crate) mod subscription;
 pub(crate) mod ticket;
@@ -18,7 +17,6 @@ pub(crate) mod ticket;
 use self::imported::ImportedConsent;
 use baton_model::customer_set::{GROUP_TRAIT, LISTS_TRAIT};
 use baton_model::event::{Event, EventKind, IMPORTED};
-use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::{ALL_TOPICS, Profile, StatedFact};
@@ -49,7 +47,6 @@ pub(crate) fn after_event(
     event: &Event,
     times: EventTimes,
     log: &EventLog,
-    format: DataFormat,
 ) -> Result<Option<Profile>, EventRejection> {
     let statement = statement_of(event, times.occurred_at)?;
     let change = reserved_handler(event).filter(|_| !is_unsigned(event));
@@ -58,7 +55,7 @@ pub(crate) fn after_event(
     let trusted_locale =
         (profile.unsigned.locale && !is_unsigned(event)).then(|| event.context.text("locale")).flatten();
     let has_context_data = event.context.contains(device::FIELD) || last_seen::differs(profile, &event.context);
-    let imported = ImportedConsent::from_event(event, format);
+    let imported = ImportedConsent::from_event(event);
     let undone_import = imported::undone_by(event);
     let has_profile_data = imported.is_some()
         || undone_import.is_some()
@@ -70,26 +67,24 @@ pub(crate) fn after_event(
         return Ok(None);
     }
     let mut next = profile.clone();
-    let keeps_group = group::is_protected(profile, event, format);
+    let keeps_group = group::is_protected(profile, event);
     if !is_group_event {
         next.update_traits(event.traits.iter().filter(|(name, _)| !keeps_group || *name != GROUP_TRAIT), stated_at);
-        if format >= DataFormat::CONTACT_EDITS
-            && let Some(changes) = TagChanges::from_context(&event.context).filter(|it| !it.remove.is_empty())
-        {
+        if let Some(changes) = TagChanges::from_context(&event.context).filter(|it| !it.remove.is_empty()) {
             parts::note_removed_tags(&mut next, &changes, stated_at);
         }
         // Without a timestamp, an event keeps its place in the order of arrival.
-        if format >= DataFormat::FAN_OUTS && event.client_timestamp.is_some() && !group::is_untrusted(event) {
+        if event.client_timestamp.is_some() && !group::is_untrusted(event) {
             for name in [GROUP_TRAIT, LISTS_TRAIT].into_iter().filter(|name| event.traits.contains_key(*name)) {
                 parts::touch(&mut next, name, [parts::WHOLE], stated_at);
             }
             group::keep_later_traits(profile, &mut next, event, stated_at);
         }
     } else if !keeps_group {
-        group::join(&mut next, event, stated_at, format);
+        group::join(&mut next, event, stated_at);
     }
     if let Some(mut statement) = statement {
-        if format >= DataFormat::EVENT_ORDER && !is_backfill(event) {
+        if !is_backfill(event) {
             keep_order_of_arrival(profile, &mut statement);
         }
         if let Some(consent) = consent::confirmed_with(&statement, &event.properties) {
@@ -138,14 +133,9 @@ pub(crate) fn is_backfill(event: &Event) -> bool {
 pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
     crate::merge::subscribers::observe_profile(turn, &mut profile);
     let before = &turn.state.profile;
-    if turn.environment.settings.format >= DataFormat::SUPPRESSION_LIST {
-        profile.keep_address_times(before);
-    }
+    profile.keep_address_times(before);
     addresses::apply_changes(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
     addresses::remember_former(before, &mut profile, &turn.current.taxonomy, turn.at);
-    if turn.environment.settings.format < DataFormat::PERSONAL_OPT_OUTS {
-        older_formats::reduce(&mut profile);
-    }
     turn.changed_facts.note_profile(before, &profile);
     turn.state.set_profile(profile);
 }

@@ -6,7 +6,6 @@
 
 use baton_governance::{EventTrust, Provenance, destination};
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
-use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{is_from_visitor, merged_from};
 use baton_model::ids::EnrolmentId;
@@ -32,9 +31,7 @@ const GUEST_SESSION: SignedDuration = SignedDuration::from_hours(24);
 /// Returns the provenance of a client's event. Call it before the event changes the profile.
 pub(crate) fn for_incoming_event(turn: &Turn<'_>, event: &Event) -> Provenance {
     let mut provenance = Provenance::default();
-    let is_no_reply = event.name.as_str() == MESSAGE_RECEIVED
-        && turn.supports(DataFormat::RECEIVED_MESSAGES)
-        && !is_own_reply(&event.properties);
+    let is_no_reply = event.name.as_str() == MESSAGE_RECEIVED && !is_own_reply(&event.properties);
     if is_no_reply || profile::is_undated_import(event, turn.at) {
         provenance.acted_at = Some(Provenance::NEVER);
     }

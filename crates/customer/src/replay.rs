@@ -1,10 +1,12 @@
 //! Replays a customer's history: the same inputs at the same times, without sending anything.
 //!
-//! With the original documents, it gives the original decisions. With other documents, new timers fire when they are
-//! due, new messages are accepted at once, and the recorded outcomes of messages that are now withheld are ignored.
+//! With the original documents, it gives the original decisions, unless the history
+//! [is approximate](RecordedHistory::is_approximate). With other documents, new timers fire when they are due, new
+//! messages are accepted at once, and the recorded outcomes of messages that are now withheld are ignored.
 
 mod enrolment_data;
 mod lineage;
+mod old_messages;
 mod permit;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,9 +38,6 @@ pub use permit::{ReplayedPermit, replay_permit};
 /// The most decisions in one replay, which is a few seconds of work.
 const DECISIONS_MAX: usize = 100_000;
 
-/// The newest data format that an input without one can have been decided under.
-const LAST_UNRECORDED_FORMAT: DataFormat = DataFormat(DataFormat::INPUT_FORMATS.0 - 1);
-
 /// The history is too long to replay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -69,6 +68,12 @@ impl RecordedHistory {
             HistoryRow { number, at, version: DefinitionsVersion(0), format: None, input }
         });
         Self { customer, inputs: inputs.collect() }
+    }
+
+    /// Whether a replay with the original documents may differ from what happened. Inputs that name no data format
+    /// were decided below format 10, by rules that Baton no longer has.
+    pub fn is_approximate(&self) -> bool {
+        self.inputs.iter().any(|row| row.format.is_none())
     }
 }
 
@@ -206,7 +211,7 @@ impl HistoryReplayer {
         let HistoryRow { at, version, format, input, .. } = row;
         self.at = at;
         if self.original_versions.is_some() {
-            self.settings.format = format.unwrap_or(self.settings.format.min(LAST_UNRECORDED_FORMAT));
+            self.settings.format = format.unwrap_or(DataFormat::OLDEST);
         }
         if let Some(known) = self.original_versions.as_ref().and_then(|versions| versions.version(version)) {
             self.library.insert(Arc::clone(known));

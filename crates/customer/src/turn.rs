@@ -127,7 +127,7 @@ impl Turn<'_> {
         self.state.head.next_input = InputNumber(number.0 + 1);
         self.input = number;
         self.cause = cause;
-        let format = self.supports(DataFormat::INPUT_FORMATS).then_some(self.environment.settings.format);
+        let format = Some(self.environment.settings.format);
         let row = HistoryRow { number, at: self.at, version: self.current.version, format, input };
         DecisionFailures::observe_input(&mut self.state.failures, &row);
         self.output.rows.push(row);

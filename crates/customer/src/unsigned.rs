@@ -10,7 +10,6 @@ use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::inbox;
 use baton_model::profile::Profile;
@@ -117,8 +116,7 @@ pub(crate) fn restricted_profile_after(
     ];
     for remove in removals {
         remove(event, &turn.current.taxonomy);
-        let Some(mut after) = profile::after_event(before, event, times, turn.log, turn.environment.settings.format)?
-        else {
+        let Some(mut after) = profile::after_event(before, event, times, turn.log)? else {
             break;
         };
         if is_allowed(before, &mut after) {
@@ -130,9 +128,7 @@ pub(crate) fn restricted_profile_after(
 
 /// Marks the values that differ from `before` as unsigned. Returns whether every address is still the same.
 pub(crate) fn mark_and_compare(turn: &Turn<'_>, before: &Profile, after: &mut Profile) -> bool {
-    if turn.environment.settings.format >= DataFormat::UNSIGNED_VALUES {
-        after.mark_unsigned_since(before);
-    }
+    after.mark_unsigned_since(before);
     same_addresses(before, after, &turn.current.taxonomy)
 }
 

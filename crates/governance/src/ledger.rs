@@ -29,7 +29,7 @@ pub struct SendLedger {
     /// The resends, retries and overdue sends (see [`Self::is_overdue`]).
     detached: BTreeMap<SendId, DetachedSend>,
     /// The sends that the statistics count as having an unknown outcome, and the time whose statistics include each.
-    /// This cannot be derived from a send's state: earlier data formats counted such a send as sent, and a dead letter
+    /// This cannot be derived from a send's state: below format 8, such a send was counted as sent, and a dead letter
     /// that an operator has dropped may still have been delivered.
     unknown: BTreeMap<SendId, Timestamp>,
     contents: SendContents,

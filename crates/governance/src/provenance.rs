@@ -2,8 +2,7 @@
 //! the event is trusted, and when the recipient acted.
 //!
 //! This is stored in one context field of the enrolment's own copy of the event, so it survives merges of customers and
-//! retries, and nodes of an older release preserve it. Every journey entry overwrites the field, so the event's sender
-//! cannot forge it.
+//! retries. Every journey entry overwrites the field, so the event's sender cannot forge it.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_governance::Policies;
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
 use baton_model::span::CalendarSpan;
@@ -136,7 +135,7 @@ fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentEr
     for brand in documents.iter().filter_map(|document| brand::compile(document, &set.taxonomy, errors)) {
         set.brand = Arc::new(brand);
     }
-    set.names.extend(documents.iter().filter_map(|document| display_name(document, errors)));
+    set.names.extend(documents.iter().filter_map(display_name));
     set.catalogs.extend(catalogs::compile(documents, errors));
     models::compile(documents, &mut set, errors);
     let templates = template::compile(documents, &set, errors);
@@ -200,7 +199,7 @@ fn check_ids(documents: &[Document], errors: &mut DocumentErrors) {
 }
 
 /// Returns the kind and id of a document with its display name, if it has one.
-fn display_name(document: &Document, errors: &mut DocumentErrors) -> Option<((DocumentKind, String), String)> {
+fn display_name(document: &Document) -> Option<((DocumentKind, String), String)> {
     let name = match &document.body {
         DocumentBody::Journey(body) => &body.name,
         DocumentBody::Segment(body) => &body.name,
@@ -209,9 +208,6 @@ fn display_name(document: &Document, errors: &mut DocumentErrors) -> Option<((Do
         _ => return None,
     };
     let name = one_line(name.as_ref()?, NAME_MAX);
-    if document.kind != DocumentKind::Topic {
-        reporter(document, errors).require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["name"]);
-    }
     Some(((document.kind, document.id.clone()), name))
 }
 

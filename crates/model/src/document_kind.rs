@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use crate::format::DataFormat;
-
 /// The value of a document's `kind` field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DocumentKind {
@@ -85,26 +83,6 @@ impl DocumentKind {
             Self::Sync => "Sync",
             Self::Revenue => "Revenue",
             Self::Fit => "Fit",
-        }
-    }
-
-    /// Returns the first data format whose nodes can read documents of this kind.
-    pub fn required_format(self) -> DataFormat {
-        match self {
-            Self::Journey
-            | Self::Segment
-            | Self::Policy
-            | Self::Template
-            | Self::Topic
-            | Self::Purpose
-            | Self::Channel => DataFormat::OLDEST,
-            Self::Source => DataFormat::SOURCES,
-            Self::Catalog => DataFormat::CATALOGS,
-            Self::Measure => DataFormat::ANALYTICS,
-            Self::Score | Self::Classifier | Self::Recommender | Self::Fit => DataFormat::LEARNING,
-            Self::Brand => DataFormat::RECIPIENT_PAGES,
-            Self::Sync => DataFormat::SYNCS,
-            Self::Revenue => DataFormat::REVENUE,
         }
     }
 

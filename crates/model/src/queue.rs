@@ -9,8 +9,7 @@ use crate::text_id::ChannelId;
 /// Identifies a queue. A more urgent category compares as greater.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueueId {
-    /// The sends whose rows name no queue, because they predate
-    /// [`OUTBOX_QUEUES`](crate::format::DataFormat::OUTBOX_QUEUES).
+    /// The sends whose rows name no queue, as rows of layout version 1 do.
     Unnamed,
     /// Emails with attachments, which are separate so that their downloads delay no other message.
     Attachments(Category, ChannelId),

@@ -46,20 +46,6 @@ pub enum ReferenceTarget {
     Format(DataFormat),
 }
 
-impl ReferenceTarget {
-    /// The first data format whose nodes understand it.
-    pub fn required_format(&self) -> DataFormat {
-        let is_newer =
-            |status: &MessageStatus| matches!(status, MessageStatus::Undelivered | MessageStatus::Unsubscribed);
-        match self {
-            Self::Format(format) => *format,
-            Self::Document(kind, _) => kind.required_format(),
-            Self::Reports { statuses, .. } if statuses.iter().any(is_newer) => DataFormat::PROVIDER_OUTCOMES,
-            _ => DataFormat::OLDEST,
-        }
-    }
-}
-
 /// A compiled rule or expression.
 pub trait HasReferences {
     /// Returns the references, with paths relative to this rule or expression.

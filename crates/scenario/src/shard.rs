@@ -277,7 +277,14 @@ impl ScenarioShard {
     fn check_permits(&self) -> Result<(), String> {
         for (send, used) in self.permits.used.iter().rev().take(REPLAYED_PERMITS_MAX) {
             let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
-            let replayed = replay_permit(recorded, *send, Arc::new(self.library.clone()), ClusterId(1), &self.settings);
+            let replayed = replay_permit(
+                recorded,
+                *send,
+                self.customer.sections().ledger.get(*send).as_ref(),
+                Arc::new(self.library.clone()),
+                ClusterId(1),
+                &self.settings,
+            );
             match replayed.map_err(|error| error.to_string())? {
                 ReplayedPermit::Given { permitted, .. } if *permitted == *used => {}
                 other => {

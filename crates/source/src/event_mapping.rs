@@ -4,7 +4,6 @@ use std::borrow::Cow;
 
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::time::to_millis;
 use baton_model::value::{Fields, Value};
@@ -111,8 +110,7 @@ pub(crate) fn shortened(reason: String) -> String {
 pub(crate) struct MappingInput<'a> {
     /// The start of the message id, which identifies the source and the mapping.
     pub id_prefix: String,
-    /// The data format that all nodes support.
-    pub format: DataFormat,
+
     /// The fallback for a missing `id`.
     pub name: &'a str,
     /// The fallback for a missing `timestamp`.
@@ -269,14 +267,14 @@ impl EventMapping {
         Ok((event, id.is_some_and(|id| !is_damaged(&id))))
     }
 
-    /// Returns the message id, and the id that the item has in the other data format, so that a retry across an upgrade
-    /// is a duplicate. Before format 8, every message id includes the item's position.
+    /// Returns the message id, and the id that an item had if it was stored below format 8, so that a retry of that
+    /// item is a duplicate. Those ids all include the item's position.
     fn message_ids(&self, input: &MappingInput<'_>, id: Option<&str>) -> (MessageId, Option<MessageId>) {
         let at = |position: &str| message_id(&format!("{}{position}/", input.id_prefix), id.unwrap_or(input.name));
         let positioned = at(&input.position.path());
         match id.filter(|_| self.id_reads_item).map(|_| at("")).filter(|anywhere| *anywhere != positioned) {
-            Some(anywhere) if input.format >= DataFormat::SOURCE_IDENTITIES => (anywhere, Some(positioned)),
-            anywhere => (positioned, anywhere),
+            Some(anywhere) => (anywhere, Some(positioned)),
+            None => (positioned, None),
         }
     }
 

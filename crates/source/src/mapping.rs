@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use baton_model::format::DataFormat;
 use baton_model::source::{SkippedItemKind, SourcePayload};
 use baton_model::text_id::MessageId;
 use baton_model::value::Value;
@@ -68,15 +67,14 @@ pub struct UnmappedItem {
 pub struct PayloadError(pub String);
 
 impl Source {
-    /// Maps a payload to draft events, for a cluster with this data format.
-    pub fn map(&self, payload: &SourcePayload, format: DataFormat) -> Result<MappedPayload, PayloadError> {
+    /// Maps a payload to draft events.
+    pub fn map(&self, payload: &SourcePayload) -> Result<MappedPayload, PayloadError> {
         let (headers, key) = headers_and_key(payload);
         let budget = EvaluationBudget::new(STEPS_MAX);
         let lists = BTreeMap::new();
         let mut mapper = PayloadMapper {
             source: self,
             payload,
-            format,
             budget,
             items: 0,
             omitted_fields: 0,
@@ -168,7 +166,7 @@ impl ItemPosition {
 struct PayloadMapper<'a> {
     source: &'a Source,
     payload: &'a SourcePayload,
-    format: DataFormat,
+
     budget: EvaluationBudget,
     items: usize,
     omitted_fields: usize,
@@ -218,7 +216,7 @@ impl PayloadMapper<'_> {
             }
             let subject = MappingInput {
                 id_prefix: format!("{}/{}/", source.id, source.number_of(number)),
-                format: self.format,
+
                 name,
                 position: position.clone(),
                 at: payload.at,
@@ -261,10 +259,8 @@ impl PayloadMapper<'_> {
     /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its
     /// list. That item keeps its position in its message id.
     fn disambiguate_id(&mut self, DraftEvent { position, event, .. }: &mut DraftEvent) {
-        let ([list @ .., _], Some(former)) = (&position.items[..], &event.former_message_id) else { return };
-        let is_positioned = self.format < DataFormat::SOURCE_IDENTITIES;
-        let (anywhere, positioned) =
-            if is_positioned { (former, &event.message_id) } else { (&event.message_id, former) };
+        let ([list @ .., _], Some(positioned)) = (&position.items[..], &event.former_message_id) else { return };
+        let anywhere = &event.message_id;
         if !list.is_empty() && self.lists.entry(anywhere.clone()).or_insert_with(|| list.to_vec()).as_slice() != list {
             event.message_id = positioned.clone();
             event.former_message_id = None;

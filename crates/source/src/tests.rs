@@ -5,7 +5,6 @@ mod customers;
 mod diagnostics;
 mod mapping;
 
-use baton_model::format::DataFormat;
 use baton_model::source::SourcePayload;
 use serde_json::{Value, json};
 
@@ -28,7 +27,7 @@ fn payload(body: impl Into<Vec<u8>>, headers: &[(&str, &str)]) -> SourcePayload 
 
 /// Maps `body` with a source that has this one mapping.
 fn map_with(mapping: &Value, body: &Value) -> MappedPayload {
-    compile(json!({"events": [mapping]})).unwrap().map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap()
+    compile(json!({"events": [mapping]})).unwrap().map(&payload(body.to_string(), &[])).unwrap()
 }
 
 fn properties(draft: &DraftEvent) -> Value {

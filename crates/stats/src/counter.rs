@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, PolicyId, SegmentId, StepId};
@@ -330,32 +329,4 @@ pub struct CounterDelta {
     pub key: CounterKey,
     /// The amount to add.
     pub amount: CounterValue,
-}
-
-impl CounterDelta {
-    /// Returns the delta as it can be stored in a data format, or `None` if that format cannot store it.
-    pub fn in_format(mut self, format: DataFormat) -> Option<Self> {
-        use CounterKind::{Clicked, Credited, HeldBy, NotSentCause, NotSentReplaced, Opened};
-        use CounterKind::{SendingCost, Squares, Stayed, StepCost};
-        if format < DataFormat::BROADCAST_REPORTS {
-            self.key.mailbox = None;
-            if matches!(self.key.measure, Opened(_) | NotSentReplaced(_) | NotSentCause(_)) {
-                return None;
-            }
-        }
-        if format < DataFormat::REVENUE && matches!(self.key.measure, CounterKind::Unvalued(_)) {
-            return None;
-        }
-        if format >= DataFormat::ANALYTICS {
-            return Some(self);
-        }
-        let is_newer = matches!(self.subject.scope, StatsScope::Measure(_) | StatsScope::Segment(_))
-            || self.key.segment.is_some()
-            || matches!(
-                self.key.measure,
-                Squares { .. } | Stayed(_) | Clicked(_) | Credited(_) | HeldBy(_) | SendingCost | StepCost
-            );
-        self.key.channel = None;
-        (!is_newer).then_some(self)
-    }
 }

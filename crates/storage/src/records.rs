@@ -20,7 +20,7 @@
 //!
 //! Numbers are big endian and timestamps have their sign bit flipped, so that byte order equals logical order. A
 //! customer id contains no control character, so 0x00 terminates it. Each value starts with the version of its binary
-//! layout. `legacy.rs` has the keys that earlier releases used for customers.
+//! layout. `legacy.rs` has the keys of customers who were last written below format 9.
 
 mod addresses;
 mod adoption;

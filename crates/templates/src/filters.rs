@@ -94,11 +94,6 @@ impl LiquidFilter {
         Self { markup_handling, ..self }
     }
 
-    /// Whether the result depends on the message's language and time zone.
-    pub(crate) fn is_local(&self) -> bool {
-        self.name.starts_with("local_")
-    }
-
     /// Looks up a filter. The error suggests an alternative.
     pub(crate) fn from_name(name: &str) -> Result<&'static Self, String> {
         if let Some(filter) = FILTERS.iter().find(|filter| filter.name == name) {

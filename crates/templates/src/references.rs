@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use baton_journey::document::DocumentKind;
 use baton_journey::references::{DocumentLocation, DocumentReferences, ReferenceTarget};
-use baton_model::format::DataFormat;
 use baton_model::text_id::TemplateId;
 
 use crate::compiled_template::TemplatePart;
@@ -12,11 +11,8 @@ use crate::links::is_link;
 use crate::names::BUILT_IN_FIELDS;
 use crate::part::MessagePart;
 use crate::set::TemplateSet;
-use crate::syntax::expression::{FilterCall, LiquidExpression, LiquidPath, PathStep};
+use crate::syntax::expression::{LiquidExpression, LiquidPath, PathStep};
 use crate::syntax::walk::{SyntaxItem, walk};
-
-/// What precedes the filter of a price in a products block.
-const PRODUCT_PRICE: &str = ".price |";
 
 impl TemplateSet {
     /// Adds the first use of each name in each template.
@@ -27,16 +23,6 @@ impl TemplateSet {
                 walk(&part.compiled.body, &mut |seen| {
                     let found = match seen {
                         SyntaxItem::Path(path) => referent(path).map(|referent| (path.at, referent)),
-                        SyntaxItem::Filtered(value) => {
-                            // Each release derives its own Liquid for the prices of a products block.
-                            let is_derived = |call: &FilterCall| {
-                                call.filter.name == "local_money"
-                                    && part.source()[..call.at].trim_end().ends_with(PRODUCT_PRICE)
-                                    && part.location(call.at).in_text.is_none()
-                            };
-                            let local = value.calls.iter().find(|call| call.filter.is_local() && !is_derived(call));
-                            local.map(|call| (call.at, ReferenceTarget::Format(DataFormat::LOCAL_FORMATS)))
-                        }
                         SyntaxItem::Render(render) => Some((
                             render.at,
                             ReferenceTarget::Document(DocumentKind::Template, render.template.to_string()),
@@ -99,7 +85,6 @@ pub(crate) fn referent(path: &LiquidPath) -> Option<ReferenceTarget> {
         _ => None,
     });
     match names.collect::<Vec<_>>()[..] {
-        ["message", "timezone" | "language", ..] => Some(ReferenceTarget::Format(DataFormat::LOCAL_FORMATS)),
         ["customer", "traits"] => None,
         ["customer", "traits", name, ..] | ["customer", name, ..] => Some(ReferenceTarget::Trait(name.to_owned())),
         ["event", "properties", name, ..] => Some(ReferenceTarget::Property(name.to_owned())),

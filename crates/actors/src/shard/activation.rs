@@ -22,7 +22,6 @@ use baton_storage::records::{self, AddressIndexProgress, AdoptionProgress, ReadR
 use crate::shard::backlog::Backlogs;
 use crate::shard::catch_up::CatchUpProgress;
 use crate::shard::context::ShardContext;
-use crate::shard::conversion::ConversionState;
 use crate::shard::counts::ShardCounts;
 use crate::shard::erasures::PendingErasures;
 use crate::shard::in_flight::CommandOutcome;
@@ -286,11 +285,9 @@ impl ShardActor {
         self.erasures = erasures;
         self.catch_up_progress = CatchUpProgress::new(caught_up_at);
         tracing::info!(shard = %self.shard, %epoch, "the shard is active on this node");
-        // These flags must be set before the first decision.
+        // This flag must be set before the first decision.
         context.writes_feed.set(writes_feed);
-        if is_converted {
-            context.conversion.set(ConversionState::Done);
-        }
+        context.needs_conversion.set(!is_converted);
         self.open_stats(&context, gauge_coverage, journal_bounds, ctx);
         self.open_requests(&context, requests, ctx);
         self.refill_timers(&context, ctx);

@@ -1,15 +1,13 @@
 //! Builds the index from addresses, lists and groups to customers.
 //!
-//! Once a row marks the index as started, every decision maintains it. Existing customers are backfilled page by page,
-//! straight from storage. That row also records the progress, so the next leader maintains the index and continues the
-//! backfill, even if its view of the cluster's data format lags.
+//! Every decision maintains it. Customers who were stored before their shard had the index are backfilled page by page,
+//! straight from storage. A row records the progress, so that the next leader continues the backfill.
 
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_model::format::DataFormat;
 use baton_ports::replica::read_rows_ahead;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, AddressIndexProgress};
@@ -24,9 +22,6 @@ const PAGE_SIZE: usize = 512;
 /// The wait while leadership is transferred.
 const TRANSFER_PAUSE: Duration = Duration::from_millis(200);
 
-/// How often the leader checks whether the cluster's data format allows the backfill of lists and groups.
-const FORMAT_POLL: Duration = Duration::from_millis(500);
-
 impl ShardActor {
     /// Resumes from the stored progress when this node activates the shard. `None` means that the index was never
     /// started.
@@ -36,22 +31,10 @@ impl ShardActor {
         indexed: Option<AddressIndexProgress>,
         ctx: &mut Context<Self>,
     ) {
-        context.writes_address_index.set(indexed.is_some());
         match indexed {
-            None => self.begin_address_index(context, ctx),
+            None => self.write_index_page(context, Vec::new(), AddressIndexProgress::UpTo(None), ctx),
             Some(progress) => self.index_next_page(context, progress, ctx),
         }
-    }
-
-    /// Starts the index if there is none and the cluster's data format supports it.
-    pub(super) fn begin_address_index(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if context.writes_address_index.get() || context.format() < DataFormat::ADDRESS_INDEX {
-            return;
-        }
-        // Decisions that did not maintain the index go into the log first, so that the backfill sees their rows.
-        self.propose_batches(context, ctx);
-        context.writes_address_index.set(true);
-        self.write_index_page(context, Vec::new(), AddressIndexProgress::UpTo(None), ctx);
     }
 
     fn index_next_page(&mut self, context: &Rc<ShardContext>, progress: AddressIndexProgress, ctx: &mut Context<Self>) {
@@ -59,10 +42,6 @@ impl ShardActor {
             return;
         }
         let context = Rc::clone(context);
-        if progress.has_all_addresses() && context.format() < DataFormat::FAN_OUTS {
-            ctx.run_later(FORMAT_POLL, move |actor, ctx| actor.index_next_page(&context, progress, ctx));
-            return;
-        }
         let replica = Arc::clone(&self.ports.replica);
         let read = read_rows_ahead(replica, move |rows| records::index_addresses(rows, progress, PAGE_SIZE));
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| match flatten_read(read) {

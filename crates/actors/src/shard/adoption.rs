@@ -16,7 +16,6 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::CustomerCommand;
 use baton_journey::affected_customers::AffectedCustomers;
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::clock::MachineTime;
@@ -115,8 +114,7 @@ impl ShardActor {
         let reached = progress.reached.as_ref().filter(|(reached, _)| *reached == version);
         let after = reached.map(|(_, customer)| customer.clone());
         self.adoption.segments = match affected {
-            // Below this format every customer needs a timer for every schedule.
-            AffectedCustomers::Members(segments) if context.format() >= DataFormat::AUDIENCE_TIMERS => Some(segments),
+            AffectedCustomers::Members(segments) => Some(segments),
             _ => None,
         };
         self.adoption.in_progress = Some(version);

@@ -11,7 +11,6 @@ use std::sync::{Arc, PoisonError};
 use actix::Addr;
 use baton_customer::{DecisionEnvironment, EmptySections};
 use baton_journey::library::DefinitionsLibrary;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
 use baton_model::queue::{QueueId, QueueSet};
 use baton_ports::clock::MachineTime;
@@ -20,7 +19,6 @@ use jiff::Timestamp;
 
 use crate::ports::ShardPorts;
 use crate::shard::ShardActor;
-use crate::shard::conversion::ConversionState;
 use crate::shard::dead_letter::UndecidedCommand;
 use crate::shard::delivery::{Admissions, ShardAttempts};
 use crate::shard::in_flight::PendingDecision;
@@ -51,12 +49,8 @@ pub(crate) struct ShardContext {
     /// Which sends may get an early permit; `None` if none may.
     early_permits: RefCell<Option<EarlyPermits>>,
     dead_letters: Cell<u64>,
-    /// Whether decisions maintain the address index.
-    pub(crate) writes_address_index: Cell<bool>,
-    /// How far customers have been converted to the storage layout of format 9.
-    pub(crate) conversion: Cell<ConversionState>,
-    /// Whether decisions add to the journey statistics.
-    pub(crate) writes_stats: Cell<bool>,
+    /// Whether the shard may have customers without a base row, and their conversion has not begun in this epoch.
+    pub(crate) needs_conversion: Cell<bool>,
     /// Whether decisions add entries to the change feed.
     pub(crate) writes_feed: Cell<bool>,
     actor: Addr<ShardActor>,
@@ -101,9 +95,7 @@ impl ShardContext {
             admissions: Admissions::default(),
             requires_admission: Cell::new(true),
             dead_letters: Cell::new(0),
-            writes_address_index: Cell::new(false),
-            conversion: Cell::new(ConversionState::NotStarted),
-            writes_stats: Cell::new(false),
+            needs_conversion: Cell::new(false),
             writes_feed: Cell::new(false),
             actor,
         })
@@ -123,11 +115,6 @@ impl ShardContext {
     /// Returns the version of the documents that decisions use.
     pub(crate) fn version(&self) -> DefinitionsVersion {
         self.library.borrow().current().version
-    }
-
-    /// Returns the cluster's data format, which all nodes can read.
-    pub(crate) fn format(&self) -> DataFormat {
-        self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).format
     }
 
     /// Returns the shard time with the cluster's fallback time zone.

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::CustomerCommand;
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
 use baton_storage::records;
@@ -33,22 +32,6 @@ const TRANSFER_PAUSE: Duration = Duration::from_millis(200);
 /// The pause after a pass that converted no customer, for example because the remaining ones are corrupt.
 const RETRY_AFTER: Duration = Duration::from_mins(10);
 
-/// The state of the conversion on the current leader.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ConversionState {
-    NotStarted,
-    Running,
-    Done,
-}
-
-impl ConversionState {
-    /// Returns the format in which to write customers. A converted shard always uses base rows, even if the format
-    /// `known` to a new leader lags, because its scans would miss a legacy customer.
-    pub(crate) fn format(self, known: DataFormat) -> DataFormat {
-        if self == Self::Done { known.max(DataFormat::BASE_ROWS) } else { known }
-    }
-}
-
 /// One pass over the ids of the shard.
 #[derive(Default)]
 struct Pass {
@@ -58,23 +41,12 @@ struct Pass {
 }
 
 impl ShardActor {
-    /// Starts the conversion once every node reads base rows. It also waits for a published version of the documents: a
-    /// restore writes those last, and until then customers may be incomplete.
+    /// Starts the conversion once a version of the documents is published: a restore writes those last, and until then
+    /// customers may be incomplete.
     pub(super) fn begin_conversion(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        let may_start =
-            context.format() >= DataFormat::BASE_ROWS && context.version().0 > 0 && self.deciding_context().is_some();
-        if context.conversion.get() != ConversionState::NotStarted || !may_start {
-            return;
+        if context.version().0 > 0 && self.deciding_context().is_some() && context.needs_conversion.take() {
+            self.find_unconverted(Rc::clone(context), Pass::default(), ctx);
         }
-        context.conversion.set(ConversionState::Running);
-        // Decisions in the earlier format must be applied before the first read.
-        self.propose_batches(context, ctx);
-        let started_in = Rc::clone(context);
-        self.push_rows(
-            Vec::new(),
-            Box::new(move |actor, ctx, _| actor.find_unconverted(started_in, Pass::default(), ctx)),
-        );
-        self.propose_batches(context, ctx);
     }
 
     fn find_unconverted(&mut self, context: Rc<ShardContext>, mut pass: Pass, ctx: &mut Context<Self>) {
@@ -87,7 +59,6 @@ impl ShardActor {
             _ if actor.transfers.is_in_progress() => Self::convert_later(&context, pass, TRANSFER_PAUSE, ctx),
             Ok((customers, None)) if customers.is_empty() && pass.found == 0 => {
                 tracing::info!(shard = %actor.shard, "all customers of the shard are in format 9 or later");
-                context.conversion.set(ConversionState::Done);
                 actor.write_row(&context, records::converted_write(), ctx);
             }
             Ok((customers, after)) => {

@@ -34,9 +34,7 @@ impl ShardActor {
                 self.requests.retry_failed();
             }
             self.deliveries.outbox.expire(context.now());
-            self.begin_address_index(&context, ctx);
             self.begin_conversion(&context, ctx);
-            self.begin_counting(&context, ctx);
             self.make_progress(&context, ctx);
             self.resume_after_kill_switches(&context, ctx);
         }

@@ -10,7 +10,6 @@ use actix::Context;
 use baton_customer::{
     CommandResponse, Customer, Decision, DecisionEnvironment, OutboxChange, StatsBaseline, TimerChange,
 };
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 use baton_model::text_id::CustomerId;
@@ -106,21 +105,14 @@ pub(crate) struct DecisionRows {
 }
 
 impl DecisionRows {
-    /// Encodes a decision in the data format `format`. `customer` is the state after the decision.
-    pub(crate) fn new(customer: &mut Customer, decision: &Decision, format: DataFormat) -> Self {
+    /// Encodes a decision. `customer` is the state after the decision.
+    pub(crate) fn new(customer: &mut Customer, decision: &Decision) -> Self {
         let queued = |change: &OutboxChange| match *change {
-            OutboxChange::Release(send) => {
-                QueueChange::Release(send, records::queue_of(customer, decision, send, format))
-            }
+            OutboxChange::Release(send) => QueueChange::Release(send, records::queue_of(customer, decision, send)),
             OutboxChange::Withdraw(send) => QueueChange::Withdraw(send),
         };
         let outbox = decision.outbox.iter().map(queued).collect();
-        Self {
-            writes: records::decision_writes(customer, decision, format),
-            outbox,
-            facts: Vec::new(),
-            feed: Vec::new(),
-        }
+        Self { writes: records::decision_writes(customer, decision), outbox, facts: Vec::new(), feed: Vec::new() }
     }
 
     /// Adds the decision's statistics, and updates the index of customers who need an operator's attention.
@@ -131,8 +123,7 @@ impl DecisionRows {
         decision: &Decision,
         environment: &DecisionEnvironment<'_>,
     ) {
-        let facts = customer.facts(before, decision, environment.library).into_iter();
-        self.facts = facts.filter_map(|fact| fact.in_format(environment.settings.format)).collect();
+        self.facts = customer.facts(before, decision, environment.library);
         if before.needed_attention() != customer.needs_attention() {
             self.writes.push(records::attention_write(customer.id(), customer.needs_attention()));
         }

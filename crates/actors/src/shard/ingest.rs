@@ -13,7 +13,6 @@ use std::time::Duration;
 use actix::{Context, Handler, Message};
 use baton_customer::{CommandResponse, CustomerCommand, EventRejection, IngestVerdict};
 use baton_model::event::Event;
-use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
@@ -214,7 +213,7 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let IngestCall { events, parked, trace, done } = call;
-        let stores = parked == ParkedEventPolicy::Store && context.format() >= DataFormat::PARKED_EVENTS;
+        let stores = parked == ParkedEventPolicy::Store;
         let is_catching_up = self.is_catching_up();
         let remaining = events.len();
         let call = RunningCall {

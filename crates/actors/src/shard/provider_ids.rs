@@ -2,7 +2,6 @@
 //! messages. The row is written when the provider accepts the message, and deleted some weeks later.
 
 use baton_customer::{AttemptOutcome, CustomerCommand};
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records;
@@ -21,9 +20,7 @@ pub(crate) fn row_for_command(
         return None;
     };
     let has_id = *outcome == AttemptOutcome::Accepted && !provider_reply.response.is_empty();
-    let is_needed = has_id
-        && context.ports.courier.reports_by_id(&provider_reply.provider)
-        && context.format() >= DataFormat::PROVIDER_IDS;
+    let is_needed = has_id && context.ports.courier.reports_by_id(&provider_reply.provider);
     is_needed.then(|| {
         records::provider_id_write(
             &provider_reply.provider,

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_model::format::DataFormat;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{read_rows, scan_rows};
 use baton_shard_protocol::entry::RowWrite;
@@ -23,9 +22,6 @@ use tokio::sync::oneshot;
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 use crate::shard::{ShardActor, flatten_read};
-
-/// Log filters name this target, so it does not follow the path of the module.
-const LOG_TARGET: &str = "baton_actors::shard::figures";
 
 /// The number of journal entries that triggers a fold. Every reader has to add up the unfolded entries.
 const FOLD_AT: u64 = 64;
@@ -77,7 +73,6 @@ impl ShardActor {
             next_fold_at: Some(bounds.folded + FOLD_AT),
             ..StatsJournal::default()
         };
-        context.writes_stats.set(coverage.is_some());
         match coverage {
             None => self.begin_counting(context, ctx),
             Some(GaugeCoverage::Partial) => self.recount(context, ctx),
@@ -85,15 +80,8 @@ impl ShardActor {
         }
     }
 
-    /// Starts counting if the shard does not yet, and the cluster's data format guarantees that any later leader
-    /// continues.
-    pub(super) fn begin_counting(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if context.writes_stats.get() || context.format() < DataFormat::STATISTICS {
-            return;
-        }
-        // Uncounted decisions go into the log first, so that the scan sees their rows.
-        self.propose_batches(context, ctx);
-        context.writes_stats.set(true);
+    /// Records that decisions are counted from now on, and then counts the existing customers.
+    fn begin_counting(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let begun_in = Rc::clone(context);
         let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
             if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&begun_in) {
@@ -117,7 +105,7 @@ impl ShardActor {
             Ok(scanned) => actor.apply_recount(&context, scanned, ctx),
             Err(error) => {
                 tracing::warn!(
-                    target: LOG_TARGET,
+
                     shard = %actor.shard,
                     error,
                     "statistics are incomplete: customers could not be read"
@@ -171,7 +159,7 @@ impl ShardActor {
             unwritten => {
                 if let Err(error) = unwritten {
                     tracing::warn!(
-                        target: LOG_TARGET,
+
                         shard = %actor.shard,
                         error,
                         "statistics could not be aggregated"

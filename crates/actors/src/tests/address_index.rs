@@ -2,20 +2,21 @@
 //! `Fixture` runs one shard over an in-memory replica.
 
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::format::DataFormat;
 use baton_model::value::{Fields, Value};
+use baton_ports::events::IngestEvent;
 use baton_storage::records::{self, AddressIndexProgress};
 
 use super::fixture::{Fixture, named_event};
 
+fn email_event((customer, email): (String, Value)) -> IngestEvent {
+    let mut event = named_event(&customer, &email.to_string(), "Seen");
+    event.event.traits = Fields::from_iter([("email".to_owned(), email)]);
+    event
+}
+
 /// Ingests an event for each (customer, email) pair that sets the `email` trait.
 fn set_emails(fixture: &Fixture, emails: impl IntoIterator<Item = (String, Value)>) {
-    let event = |(customer, email): (String, Value)| {
-        let mut event = named_event(&customer, &email.to_string(), "Seen");
-        event.event.traits = Fields::from_iter([("email".to_owned(), email)]);
-        event
-    };
-    fixture.ingest_all(emails.into_iter().map(event).collect());
+    fixture.ingest_all(emails.into_iter().map(email_event).collect());
 }
 
 fn customers_with_email(fixture: &Fixture, email: &str) -> Vec<String> {
@@ -47,22 +48,12 @@ fn the_index_follows_address_changes() {
 }
 
 #[test]
-fn existing_customers_are_indexed_once_the_format_allows() {
+fn existing_customers_are_indexed() {
     let fixture = Fixture::new();
-    fixture.set_format(DataFormat::KEYS);
-    fixture.replica.write(&[records::address_index_progress_write(None)]);
-    fixture.change_leader();
     let email = |number| format!("{number}@example.org");
-    set_emails(&fixture, (0..600).map(|number| (format!("c{number}"), email(number).as_str().into())));
-    assert_eq!(
-        (
-            customers_with_email(&fixture, &email(0)).len(),
-            records::address_index_progress(&fixture.replica.rows()).unwrap()
-        ),
-        (0, None)
+    fixture.store_without_indexes(
+        (0..600).map(|number| (format!("c{number}"), email(number).as_str().into())).map(email_event),
     );
-
-    fixture.set_format(DataFormat::ADDRESS_INDEX);
     until_indexed(&fixture);
     assert!((0..600).all(|number| customers_with_email(&fixture, &email(number)) == [format!("c{number}")]));
 }

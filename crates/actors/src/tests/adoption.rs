@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::replica::ReplicaLeadership;
 use baton_storage::records;
@@ -138,13 +137,4 @@ fn the_next_leader_reaches_the_remaining_members() {
     fixture.change_leader();
     until_adopted(&fixture, 3);
     assert_eq!(invitation_timers(&fixture), 60);
-}
-
-#[test]
-fn a_schedule_reaches_all_customers_while_an_older_node_may_lead() {
-    let fixture = Fixture::new();
-    fixture.set_format(DataFormat(7));
-    schedule_for_members(&fixture);
-    until_adopted(&fixture, 3);
-    assert_eq!(invitation_timers(&fixture), CUSTOMERS);
 }

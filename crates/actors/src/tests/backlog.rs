@@ -6,15 +6,13 @@
 use std::ops::Range;
 
 use baton_customer::HistoryInput;
-use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::events::{EventOutcome, ParkedEventPolicy, RetryReason};
+use baton_ports::events::{EventOutcome, ParkedEventPolicy};
 use baton_storage::records;
 use jiff::Timestamp;
 
 use super::fixture::{DOCUMENTS, Fixture, named_event};
 use super::parking::{damaged_fixture, damaged_fixture_with, park, resume, trigger_panic};
-use crate::shard::retry;
 
 /// Sends `Seen` events with `numbers` as their ids, to be stored if the customer is parked.
 fn ingest_or_store(fixture: &Fixture, customer: &str, numbers: Range<usize>) -> Vec<EventOutcome> {
@@ -71,14 +69,6 @@ fn a_publish_releases_stored_events_with_their_arrival_time() {
     fixture.publish(DOCUMENTS, DefinitionsVersion(3));
     until_released(&fixture);
     assert_eq!(decided_events(&fixture, "ana"), [(0, "2024-01-08T10:00:00Z".parse().unwrap())]);
-}
-
-#[test]
-fn events_are_not_stored_until_the_format_allows() {
-    let fixture = damaged_fixture();
-    fixture.set_format(DataFormat::KEYS);
-    park(&fixture, "ana");
-    assert_eq!(ingest_or_store(&fixture, "ana", 0..1), [retry(RetryReason::CustomerParked)]);
 }
 
 #[test]

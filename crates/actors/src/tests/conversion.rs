@@ -1,15 +1,27 @@
-//! Tests the background conversion of stored customers from data format 8 to format 9 (`BASE_ROWS`), across leader
-//! changes.
-//!
-//! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
-//! given as (customer, event id). A new fixture's shard is already marked as converted.
+//! Tests the background conversion of stored customers from a row for each section to a base row, across leader
+//! changes. `Fixture` runs one shard with a fake replica, which is marked as converted at first.
 
-use baton_model::format::DataFormat;
+use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, CustomerScan, ScanDetail};
 
 use super::fixture::Fixture;
 
 const CUSTOMERS: usize = 300;
+
+/// The rows of the customer `ana`, of format 7.
+const RECORDED: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/compatibility/golden/section-rows-without-rules-1.txt");
+
+/// Returns the recorded state and history under another id.
+fn recorded_rows(id: &str) -> Vec<RowWrite> {
+    let prefix = |id: &str| format!("100000{}00", hex::encode(id));
+    let row = |line: &str| {
+        let (part, value) = line.strip_prefix(&prefix("ana"))?.split_once(' ')?;
+        let key = hex::decode(prefix(id) + part).unwrap().into();
+        Some(RowWrite { key, value: Some(hex::decode(value).unwrap().into()) })
+    };
+    std::fs::read_to_string(RECORDED).unwrap().lines().filter_map(row).collect()
+}
 
 /// Returns the state of every customer that a scan finds.
 fn states(fixture: &Fixture) -> Vec<String> {
@@ -22,16 +34,15 @@ fn states(fixture: &Fixture) -> Vec<String> {
 #[test]
 fn all_customers_are_converted_and_stay_visible_while_leaders_change() {
     let fixture = Fixture::new();
-    fixture.restart_at_format(DataFormat(8));
+    fixture.replica.write(&[RowWrite { value: None, ..records::converted_write() }]);
     for number in 0..CUSTOMERS {
-        fixture.ingest(&[(&format!("customer-{number}"), "first")]);
+        fixture.replica.write(&recorded_rows(&format!("customer-{number}")));
     }
-    fixture.until_settled();
     let before = states(&fixture);
     let remaining = || records::unconverted_customers(&fixture.replica.rows(), None, usize::MAX).unwrap().0.len();
     assert_eq!([before.len(), remaining()], [CUSTOMERS; 2]);
 
-    fixture.set_format(DataFormat::BASE_ROWS);
+    fixture.change_leader();
     while let left @ 1.. = remaining() {
         fixture.until("more are converted", || remaining() < left);
         fixture.change_leader();
@@ -39,12 +50,4 @@ fn all_customers_are_converted_and_stay_visible_while_leaders_change() {
     }
     fixture.until("the shard is marked", || records::is_converted(&fixture.replica.rows()).unwrap());
     assert_eq!(states(&fixture), before);
-}
-
-#[test]
-fn a_leader_whose_format_lags_adds_no_customer_that_scans_would_miss() {
-    let fixture = Fixture::new();
-    fixture.set_format(DataFormat(8));
-    fixture.ingest(&[("ada", "first")]);
-    assert_eq!(states(&fixture).len(), 1);
 }

@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::{Duration, Instant};
 
-use baton_customer::Customer;
-use baton_customer::DecisionSettings;
+use baton_customer::{Customer, CustomerCommand, DecisionEnvironment, DecisionSettings};
 use baton_journey::definitions::Definitions;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::text::SourceText;
@@ -15,7 +14,6 @@ use baton_model::budget::BudgetCharge;
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
 use baton_model::form_link::FormLink;
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, SendId, ShardId};
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
@@ -98,13 +96,6 @@ impl Fixture {
 
     pub(super) fn with(config: ActorsConfig, documents: &str) -> Self {
         Self::with_memory_limit(usize::MAX, config, documents)
-    }
-
-    /// Reactivates the shard as if it had never used a data format later than `format`. Call it before the first event.
-    pub(super) fn restart_at_format(&self, format: DataFormat) {
-        self.set_format(format);
-        self.replica.write(&[baton_shard_protocol::entry::RowWrite { value: None, ..records::converted_write() }]);
-        self.change_leader();
     }
 
     /// Starts a shard whose customers may use `memory_max` bytes, and waits until it leads.
@@ -252,9 +243,24 @@ impl Fixture {
         assert!(self.wait(self.shard.adopt(version)));
     }
 
-    /// Sets the cluster's data format.
-    pub(super) fn set_format(&self, format: DataFormat) {
-        *self.settings.write().unwrap() = Arc::new(DecisionSettings { format, ..DecisionSettings::default() });
+    /// Stores the customers that these events create, without statistics or rows in the address index, and lets a new
+    /// leader find them.
+    pub(super) fn store_without_indexes(&self, events: impl IntoIterator<Item = IngestEvent>) {
+        let library = Arc::clone(&self.library.read().unwrap());
+        let environment = DecisionEnvironment {
+            library: &library,
+            cluster: ClusterId(1),
+            settings: &DecisionSettings::default(),
+            epoch: Epoch(0),
+            at: self.clock.now(),
+        };
+        for IngestEvent { customer, event } in events {
+            let mut customer = Customer::new(customer);
+            let decision = customer.apply(CustomerCommand::Ingest(Box::new(event)), &environment);
+            self.replica.write(&records::decision_writes(&mut customer, &decision));
+        }
+        self.replica.write(&[records::address_index_progress_write(None), records::gauge_coverage_write(None)]);
+        self.change_leader();
     }
 
     /// Simulates a new leader by reactivating the shard in a new term, with the same rows.

@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
+use baton_model::queue::{QueueId, QueueSet};
 use baton_ports::channel::ProviderOutcome;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records;
 
 use super::fixture::{Fixture, config, named_event, sleep_briefly};
 use crate::ActorsConfig;
@@ -107,15 +109,25 @@ fn receipts_are_read_from_disk_while_a_throttled_campaign_fills_its_memory() {
 }
 
 #[test]
-fn sends_of_an_earlier_format_share_one_queue_and_go_out_under_the_next() {
+fn sends_whose_rows_name_no_queue_share_one_and_delay_no_other() {
     let fixture = small_queues();
-    fixture.restart_at_format(DataFormat(DataFormat::OUTBOX_QUEUES.0 - 1));
-    hang_campaign(&fixture);
-    ingest_for_customers(&fixture, "Tip", 1);
-    fixture.set_format(DataFormat::OUTBOX_QUEUES);
+    let pause = fixture.wait(fixture.shard.pause_delivery(Duration::ZERO)).unwrap();
+    ingest_for_customers(&fixture, "News", CAMPAIGN);
+    // Layout version 1 of an outbox row has only the customer's id.
+    for (send, customer) in records::outbox(&fixture.replica.rows(), usize::MAX).unwrap() {
+        let key = [&[0x21, 0, 0][..], &send.0.to_be_bytes()].concat();
+        let value = [&[1, u8::try_from(customer.as_str().len()).unwrap()], customer.as_str().as_bytes()].concat();
+        fixture.replica.write(&[RowWrite { key: key.into(), value: Some(value.into()) }]);
+    }
+    let queues = records::queued_sends(&fixture.replica.rows(), &QueueSet::All, 1).unwrap();
+    assert_eq!(queues.into_keys().collect::<Vec<_>>(), [QueueId::Unnamed]);
+    fixture.courier.responding(false);
+    fixture.change_leader();
+    drop(pause);
+    check_attempts(&fixture, [IN_FLIGHT_MAX, 0, 0]);
     ingest_for_customers(&fixture, "Paid", 1);
     check_attempts(&fixture, [IN_FLIGHT_MAX, 0, 1]);
-    check_all_sent(&fixture, [CAMPAIGN, 1, 1]);
+    check_all_sent(&fixture, [CAMPAIGN, 0, 1]);
 }
 
 #[test]

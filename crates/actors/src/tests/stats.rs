@@ -5,11 +5,10 @@
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id).
 
-use baton_model::format::DataFormat;
 use baton_stats::{CounterKind, StatsDepth};
 use baton_storage::records::{self, GaugeCoverage, StatsReader, SubjectFilter};
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, named_event};
 use super::replica::BatchFault;
 
 /// Returns the stored total of one statistic over all journeys.
@@ -48,17 +47,7 @@ fn only_applied_decisions_are_counted_across_leader_changes() {
 #[test]
 fn existing_customers_are_backfilled_while_new_ones_arrive() {
     let fixture = Fixture::new();
-    fixture.set_format(DataFormat::SOURCES);
-    fixture.replica.write(&[records::gauge_coverage_write(None)]);
-    fixture.change_leader();
-    sign_up_customers(&fixture, 0..20);
-    fixture.until_settled();
-    assert_eq!(
-        (total(&fixture, &CounterKind::Customers), records::gauge_coverage(&fixture.replica.rows()).unwrap()),
-        (0, None)
-    );
-
-    fixture.set_format(DataFormat::STATISTICS);
+    fixture.store_without_indexes((0..20).map(|number| named_event(&format!("c{number}"), "m1", "Signed Up")));
     let mut signed_up = 20;
     while records::gauge_coverage(&fixture.replica.rows()).unwrap() != Some(GaugeCoverage::Complete) {
         sign_up_customers(&fixture, signed_up..signed_up + 1);

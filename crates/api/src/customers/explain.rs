@@ -63,6 +63,8 @@ struct Explanation {
     checks: Vec<CheckRecord>,
     /// The customer's first inputs have expired, so the decisions that followed from them are missing.
     is_truncated: bool,
+    /// Expired records were found by a replay that may differ from what happened.
+    is_approximate: bool,
     /// The position of the newest enrolment, if the subject is a journey.
     position: Option<JourneyPosition>,
     /// When the message expires if it is still waiting.
@@ -99,6 +101,7 @@ impl CustomerService {
             records: found.records.iter().map(decision::to_pb).collect(),
             member: found.member,
             begins_late: found.is_truncated,
+            approximate: found.is_approximate,
             member_since: found.member_since.map(instant::to_pb),
             checks: found.checks.iter().map(decision::check_to_pb).collect(),
             sentence: summarise(&subject, &found),
@@ -240,12 +243,14 @@ impl CustomerService {
         kept.reverse();
         let mut records = Vec::new();
         let mut begins_late = false;
+        let mut is_approximate = false;
         if kept.first().is_none_or(|first| first.number > 1) {
             let first = kept.first().map(|first| first.input);
             let reread = decided_until(&self.customers, customer, until).await?;
             records = reread.records;
             records.retain(|record| first.is_none_or(|first| record.input < first));
             begins_late = reread.is_truncated;
+            is_approximate = reread.is_approximate;
         }
         records.extend(kept.into_iter().filter(|record| record.at <= until));
         records.retain(|record| is_about(record, subject));
@@ -262,6 +267,7 @@ impl CustomerService {
             member,
             member_since,
             is_truncated: begins_late,
+            is_approximate,
             position: stay,
             ..Explanation::default()
         };

@@ -4,9 +4,8 @@
 
 use baton_actors::render_request;
 use baton_customer::replay::{ReplayedPermit, replay_permit};
-use baton_customer::{Customer, DecisionSettings, DeliveryPermit, HttpCall, RenderInputs, was_attempted};
+use baton_customer::{Customer, DeliveryPermit, HttpCall, RenderInputs, was_attempted};
 use baton_journey::definitions::Definitions;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::permission::ContactIntent;
 use baton_model::send::SendState;
@@ -55,11 +54,14 @@ impl MessageService {
         let not_attempted = |state: SendState| {
             invalid(format!("the message is in state {}, and delivery was never attempted", state.name()))
         };
-        match (self.replay_permit(&mut known, send).await?, record.map(|record| record.state)) {
+        let (replayed, approximate) = self.replay_permit(&mut known, send).await?;
+        match (replayed, record.map(|record| record.state)) {
             (ReplayedPermit::Given { permitted, documents }, _) => {
                 let kind = channel_kind(&documents, &permitted);
                 let at = permitted.at;
-                self.render_content(customer, DeliveryPermit { send, ..*permitted }, kind, Some(at)).await
+                let content =
+                    self.render_content(customer, DeliveryPermit { send, ..*permitted }, kind, Some(at)).await?;
+                Ok(pb::MessageContent { approximate, ..content })
             }
             (_, None) => Err(no_message(send)),
             (_, Some(SendState::Deferred { .. } | SendState::Released { .. } | SendState::Attempting { .. })) => {
@@ -95,19 +97,20 @@ impl MessageService {
         self.customers.read(customer, move |records| render_inputs(records, &id, send)).await
     }
 
-    /// Replays the customer's history to find the permit that the message was sent with.
-    async fn replay_permit(&self, customer: &mut Customer, send: SendId) -> Result<ReplayedPermit, QueryError> {
+    /// Replays the customer's history to find the permit that the message was sent with. Also returns whether the
+    /// replay is approximate.
+    async fn replay_permit(&self, customer: &mut Customer, send: SendId) -> Result<(ReplayedPermit, bool), QueryError> {
         let id = customer.id().clone();
         let mut recorded = load_history(&self.customers, &id).await?;
         let versions = self.definitions.newest();
         let settings = without_pauses(self.customers.settings());
         let cluster = self.customers.cluster;
+        let record = customer.sections().ledger.get(send);
+        let is_approximate = recorded.is_approximate();
         let send = recorded.rename_sends(customer, cluster, &settings, send);
-        // The message is older than stored render inputs, so its template was never corrected.
-        let settings = DecisionSettings { format: settings.format.min(DataFormat::RENDER_INPUTS), ..settings };
-        let live = move || replay_permit(recorded, send, versions, cluster, &settings);
+        let live = move || replay_permit(recorded, send, record.as_ref(), versions, cluster, &settings);
         let permit = blocking(live).await?;
-        permit.map_err(|_| QueryError::Invalid {
+        permit.map(|permit| (permit, is_approximate)).map_err(|_| QueryError::Invalid {
             field: FIELD,
             message: "cannot show this message: the customer's history is too long to replay".to_owned(),
         })

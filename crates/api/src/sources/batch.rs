@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use baton_model::address::LookupAddress;
 use baton_model::event::EventWarning;
-use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_model::reason::ReasonCode;
 use baton_model::source::{
@@ -70,7 +69,7 @@ pub(crate) struct ResolvedEvent {
 
 impl SourceBatch {
     /// Takes payloads from the front of `waiting` and maps them, until the batch is full or reaches the offset `until`.
-    pub fn map(source: &Arc<Source>, waiting: &mut VecDeque<SourcePayload>, until: u64, format: DataFormat) -> Self {
+    pub fn map(source: &Arc<Source>, waiting: &mut VecDeque<SourcePayload>, until: u64) -> Self {
         let mut batch = Self {
             source: Arc::clone(source),
             payloads: Vec::new(),
@@ -87,7 +86,7 @@ impl SourceBatch {
             && let Some(payload) = waiting.pop_front_if(|payload| payload.offset < until)
         {
             let index = batch.payloads.len();
-            match source.map(&payload, format) {
+            match source.map(&payload) {
                 Ok(mapped) => {
                     batch.drafts.extend((0..).zip(mapped.drafts).map(|(number, draft)| (index, number, draft)));
                     batch.skipped.extend(mapped.unmapped.into_iter().map(|left| (index, left)));

@@ -52,8 +52,7 @@ impl SourceService {
         );
         let id = source.id.clone();
         let mut waiting = VecDeque::from([SourcePayload { name, ..payload }]);
-        let format = self.system.format();
-        let mut batch = blocking(move || SourceBatch::map(&source, &mut waiting, u64::MAX, format)).await?;
+        let mut batch = blocking(move || SourceBatch::map(&source, &mut waiting, u64::MAX)).await?;
         batch
             .resolve_customers_with(&self.finder, &mut ResolvedCustomers::new())
             .await

@@ -111,6 +111,7 @@ fn text(page: &PageUrl, content: Result<&pb::MessageContent, &Status>) -> Markup
     let mail = PageUrl::new("mail").with("customer", page.get("customer")).with("id", page.get("id"));
     html! {
         h2 { (if content.attempt_time.is_some() { "Content" } else { "Preview with current data" }) }
+        @if content.approximate { p { "This content was reconstructed from the customer's history, and may differ from what was sent." } }
         dl.heads {
             @for (name, value) in heads { @if !value.is_empty() { dt { (name) } dd { bdi.typed { (value) } } } }
             @for (name, value) in baton_wire::message::extra_lines(content.extras.as_ref()) { dt { (name) } dd { bdi { (value) } } }

@@ -152,13 +152,12 @@ impl SuppressionList {
     ) -> Result<Vec<SuppressionEffect>, SuppressionError> {
         let mut writer = writer.lock().await.map_err(SuppressionError::new)?;
         let now = self.clock.now();
-        let format = self.system.format();
         // The batch also appends to the change feed, which exports and syncs read. The feed expires by wall time, while
         // the changes carry customer time (`now`), which tests can advance.
         let position = writer.feed_position();
         let wall_now = self.clock.wall_now();
         let applied = self.read(move |records, _| {
-            let (mut writes, effects) = rows::apply(records, changes, now, format)?;
+            let (mut writes, effects) = rows::apply(records, changes, now)?;
             let entries = rows::feed::entries_of(records, &writes, now)?;
             writes.extend(rows::feed::batch_write(position, wall_now, entries));
             Ok((writes, effects))

@@ -13,7 +13,6 @@ use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_model::decision::DecisionCause;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::inbox;
 use baton_model::profile::Profile;
@@ -157,7 +156,6 @@ fn dismiss(turn: &mut Turn<'_>, event: &Event) {
 /// Gives an event that adds or removes tags the resulting list as a trait, so that the history shows that list.
 fn resolve_tag_changes(turn: &Turn<'_>, event: &mut Event) {
     if event.kind == EventKind::Identify
-        && turn.supports(DataFormat::CONTACT_EDITS)
         && let Some(changes) = TagChanges::from_context(&event.context)
     {
         event.traits.insert(TAGS_TRAIT.to_owned(), changes.apply(&turn.state.profile.traits));
@@ -186,7 +184,7 @@ fn update_profile(
     } else {
         dismiss(turn, event);
         resolve_tag_changes(turn, event);
-        profile::after_event(&turn.state.profile, event, times, turn.log, turn.environment.settings.format)
+        profile::after_event(&turn.state.profile, event, times, turn.log)
     };
     let Some(profile) = after.map_err(AbortReason::Rejected)? else {
         return Ok(());

@@ -14,7 +14,6 @@ use baton_journey::step::message::MessageStep;
 use baton_journey::template::Template;
 use baton_model::budget::BudgetCharge;
 use baton_model::decision::DecisionCause;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
@@ -33,7 +32,7 @@ use super::resend::deleted_document;
 use crate::response::RevealedFields;
 
 use crate::phases::exits::{self, EnrolmentExit};
-use crate::phases::{fire_timers, pass, segments};
+use crate::phases::{fire_timers, pass};
 use crate::steps::call;
 use crate::stimulus::Stimulus;
 use crate::turn::evaluate::EvaluationView;
@@ -50,11 +49,6 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     }
     fire_timers::fire_due(turn);
     turn.open_input(DecisionCause::Permit(send), HistoryInput::Permit { send, epoch });
-    if turn.state.enrolments.has_stale_rules && turn.environment.settings.format < DataFormat::RULE_STATE {
-        // Earlier data formats do not store which segments were too expensive to evaluate, and a guard or a policy may
-        // read one.
-        segments::update(turn);
-    }
     correction::apply(turn, send);
     let outdated =
         turn.state.ledger.pending().find(|pending| pending.id == send && pending.kind.version < turn.current.version);

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use baton_governance::AttemptOutcome;
 use baton_model::address::AddressHash;
 use baton_model::decision::DecisionCause;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::permission::Preference;
 use baton_model::profile::{BlockedAddress, FormerAddress, Profile, StatedFact, Subscription};
@@ -134,7 +133,7 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
 /// Records whether only machines have opened the message, and returns whether this is the first open by a person. It
 /// must run before the report's status is applied, because that makes a machine's open look like a person's.
 fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) -> bool {
-    let Some(send) = turn.state.ledger.get(id).filter(|_| turn.supports(DataFormat::BROADCAST_REPORTS)) else {
+    let Some(send) = turn.state.ledger.get(id) else {
         return false;
     };
     let is_machine = has_machine_mark(&report.detail);
@@ -153,7 +152,7 @@ fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) -> bool {
 fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
     let ids: Vec<_> = turn.state.identity.aliases.iter().map(|alias| &alias.secondary).chain([turn.id]).collect();
     let link = link_name(url, &ids).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
-    let Some(link) = link.filter(|_| turn.environment.settings.format >= DataFormat::ANALYTICS) else { return };
+    let Some(link) = link else { return };
     let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
     turn.count_message(send, sent_at, CounterKind::Clicked(link.clone()), CounterValue::from_count(1));
     let clicks = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.clicks;

@@ -2,7 +2,6 @@
 
 use baton_governance::{AttemptId, AttemptOutcome, ProviderReply};
 use baton_model::decision::DecisionCause;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 
 use super::report;
@@ -36,7 +35,7 @@ pub(super) fn run(
     Ok(CommandResponse::Done)
 }
 
-/// Adds the outcome to the history, with the provider's response if the cluster's data format can store it.
+/// Adds the outcome to the history, with the provider's response if there is one.
 /// `only_noted` means that journeys do not react.
 pub(super) fn record_input(
     turn: &mut Turn<'_>,
@@ -45,10 +44,9 @@ pub(super) fn record_input(
     provider_reply: ProviderReply,
     only_noted: bool,
 ) {
-    let format = turn.environment.settings.format;
-    let input = if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != ProviderReply::default() {
+    let input = if provider_reply != ProviderReply::default() {
         HistoryInput::Attempted { send, outcome, provider_reply, only_noted }
-    } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
+    } else if only_noted {
         HistoryInput::OutcomeNoted { send, outcome }
     } else {
         HistoryInput::Outcome { send, outcome }

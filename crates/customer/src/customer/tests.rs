@@ -26,7 +26,6 @@ use baton_journey::library::DefinitionsLibrary;
 use baton_journey::text::SourceText;
 use baton_model::decision::DecisionOutcome;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, EventName, MessageId, Owner};
@@ -231,30 +230,22 @@ fn the_customer_size_limit_blocks_entries_but_not_timers_or_sends() {
 }
 
 #[test]
-fn the_provider_reply_is_stored_only_if_the_data_format_supports_it() {
-    for (format, expected) in [
-        (DataFormat::SERVED_SCHEDULES, "Outcome { send: _, outcome: Accepted }"),
-        (
-            DataFormat::ATTEMPT_RESPONSES,
-            "Attempted { send: _, outcome: Accepted, \
-             provider_reply: ProviderReply { provider: \"relay\", response: \"250 OK\", extra_parts: 0 }, \
-             only_noted: false }",
-        ),
-    ] {
-        let mut fixture = Fixture::new();
-        fixture.settings.format = format;
-        fixture.library.insert(Arc::new(publish(LETTERS, 2)));
-        let mut letter = event("m1", EventKind::Track, "Wrote");
-        letter.properties = properties([("letter", "a".into())]);
-        fixture.apply(CustomerCommand::Ingest(Box::new(letter)));
-        fixture.now += SignedDuration::from_hours(25);
-        let OutboxChange::Release(send) = fixture.apply(CustomerCommand::Wake).outbox[0] else {
-            panic!("expected a released send")
-        };
-        fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
-        let history = fixture.apply(settle_as_accepted(send)).history;
-        assert_eq!(format!("{:?}", history[0].input).replace(&format!("{send:?}"), "_"), expected);
-    }
+fn the_provider_reply_is_stored_with_the_outcome() {
+    let expected = "Attempted { send: _, outcome: Accepted, \
+        provider_reply: ProviderReply { provider: \"relay\", response: \"250 OK\", extra_parts: 0 }, \
+        only_noted: false }";
+    let mut fixture = Fixture::new();
+    fixture.library.insert(Arc::new(publish(LETTERS, 2)));
+    let mut letter = event("m1", EventKind::Track, "Wrote");
+    letter.properties = properties([("letter", "a".into())]);
+    fixture.apply(CustomerCommand::Ingest(Box::new(letter)));
+    fixture.now += SignedDuration::from_hours(25);
+    let OutboxChange::Release(send) = fixture.apply(CustomerCommand::Wake).outbox[0] else {
+        panic!("expected a released send")
+    };
+    fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
+    let history = fixture.apply(settle_as_accepted(send)).history;
+    assert_eq!(format!("{:?}", history[0].input).replace(&format!("{send:?}"), "_"), expected);
 }
 
 #[test]

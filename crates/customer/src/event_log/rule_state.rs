@@ -3,7 +3,6 @@
 //! It is stored with every *checkpoint*, the position in the history from which loading a customer reads inputs. The
 //! load adds the events since then to the state again.
 
-use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_rules::{RuleHistory, RuleState, RuleStateWrite, TrackedHistory};
 
@@ -13,7 +12,7 @@ use crate::{CustomerHead, SectionSet};
 /// The most inputs between two checkpoints.
 pub const CHECKPOINT_INPUTS: u64 = 32;
 
-/// The checkpoint interval from format 9 on, while the state of rules has at most [`SMALL_STATE_BYTES`]. Each input
+/// The checkpoint interval while the state of rules has at most [`SMALL_STATE_BYTES`]. Each input
 /// since the checkpoint costs one read when the customer is loaded.
 const FREQUENT_CHECKPOINT_INPUTS: u64 = 8;
 const SMALL_STATE_BYTES: usize = 8 << 10;
@@ -57,26 +56,16 @@ impl EventLog {
 
     /// Returns the sections of the rule state that a decision must write. `has_expired_events` forces a save, because
     /// data derived from expired events must be removed from disk too.
-    pub fn save_rules(
-        &mut self,
-        before: &CustomerHead,
-        after: &CustomerHead,
-        has_expired_events: bool,
-        format: DataFormat,
-    ) -> SectionSet {
-        let has_base_rows = format >= DataFormat::BASE_ROWS;
-        let interval = if has_base_rows { FREQUENT_CHECKPOINT_INPUTS } else { CHECKPOINT_INPUTS };
+    pub fn save_rules(&mut self, before: &CustomerHead, after: &CustomerHead, has_expired_events: bool) -> SectionSet {
         let crosses_multiple_of = |interval| before.next_input.0 / interval != after.next_input.0 / interval;
         let is_due = crosses_multiple_of(CHECKPOINT_INPUTS)
-            || (crosses_multiple_of(interval) && self.rules.memory() <= SMALL_STATE_BYTES);
-        if after.next_input.0 < interval || !(is_due || has_expired_events || self.rules.is_urgent()) {
+            || (crosses_multiple_of(FREQUENT_CHECKPOINT_INPUTS) && self.rules.memory() <= SMALL_STATE_BYTES);
+        if after.next_input.0 < FREQUENT_CHECKPOINT_INPUTS || !(is_due || has_expired_events || self.rules.is_urgent())
+        {
             return SectionSet::default();
         }
         self.rules.trim(after.at);
-        if format < DataFormat::RULE_STATE {
-            return SectionSet::default();
-        }
-        let checkpoint = if is_due && has_base_rows { SectionSet::CHECKPOINT } else { SectionSet::default() };
+        let checkpoint = if is_due { SectionSet::CHECKPOINT } else { SectionSet::default() };
         checkpoint.with(match self.rules.save() {
             RuleStateWrite::Nothing => SectionSet::default(),
             RuleStateWrite::Position => SectionSet::RULES_POSITION,

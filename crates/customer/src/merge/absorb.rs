@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use baton_model::decision::DecisionCause;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{merged_from, with_merged_from};
 use baton_model::reason::{Reason, ReasonCode};
@@ -136,10 +135,8 @@ fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) {
         }
         let is_new = !turn.state.segments.members.contains_key(segment);
         let change = SegmentMemberChange { segment: segment.clone(), entered: is_new };
-        if turn.supports(DataFormat::SUBSCRIBERS) {
-            // Nobody has joined. If both ids were members, the segment has one fewer.
-            turn.output.counted.push(change.counted(turn.at, if is_new { -1 } else { 1 }));
-        }
+        // Nobody has joined. If both ids were members, the segment has one fewer.
+        turn.output.counted.push(change.counted(turn.at, if is_new { -1 } else { 1 }));
         if is_new {
             Arc::make_mut(&mut turn.state.segments).members.insert(segment.clone(), *since);
             turn.output.memberships.push(change);

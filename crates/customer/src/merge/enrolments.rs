@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{OnDuplicateKey, ReentryPolicy};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::merged_from;
 use baton_model::ids::EnrolmentId;
@@ -50,9 +49,6 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeH
     merge_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
     measures::retract_duplicates(turn, &theirs.analytics);
     merge_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
-    if turn.environment.settings.format < DataFormat::REVENUE {
-        Arc::make_mut(&mut turn.state.enrolments).experiments.absorbed.clear();
-    }
     for id in in_priority_order(turn) {
         let Some(ours) = turn.enrolment(id).filter(|ours| !has_duplicate(ours, &theirs)) else { continue };
         if let Some(reason) = reentry_refusal(turn, ours, &theirs.runs) {
@@ -129,7 +125,7 @@ fn find_loser(turn: &Turn<'_>, theirs: &Enrolment, their_origin: &ItemOrigin) ->
     let (ours, our_origin) = in_journey.find_map(with_key)?;
     let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
     let replaces = turn.journey_of(theirs).is_some_and(|it| it.reentry.on_duplicate_key != OnDuplicateKey::Ignore);
-    let is_newer = replaces && turn.supports(DataFormat::EVENT_ORDER) && our_origin.time.at < their_origin.time.at;
+    let is_newer = replaces && our_origin.time.at < their_origin.time.at;
     let enrolment = if (sent(theirs.id), is_newer) > (sent(ours), false) { ours } else { theirs.id };
     Some(RedundantKey { enrolment, key: our_origin.key, reason: Reason::new(ReasonCode::AlreadyLive, "") })
 }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use baton_model::address::AddressHash;
 use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::Event;
-use baton_model::format::DataFormat;
 use baton_model::permission::{PreferenceStatement, StatementBasis};
 use baton_model::profile::{BlockedAddress, Profile};
 use baton_model::reason::{Reason, ReasonCode};
@@ -51,10 +50,9 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     merge_last_seen(&mut merged, theirs);
     merged.pause = theirs.pause.iter().chain(&ours.pause).max_by_key(|it| it.until.unwrap_or(Timestamp::MAX)).cloned();
     let dropped = merge_traits(&mut merged, &shared, is_visitor, &current.taxonomy);
-    if turn.supports(DataFormat::FAN_OUTS) {
-        for name in [LISTS_TRAIT, TAGS_TRAIT] {
-            merge_lists(&mut merged, name, &ours, &shared);
-        }
+
+    for name in [LISTS_TRAIT, TAGS_TRAIT] {
+        merge_lists(&mut merged, name, &ours, &shared);
     }
     if dropped > 0 {
         let detail = format!("the profile is full, so traits of the merged customer were dropped: {dropped}");
@@ -80,7 +78,7 @@ pub(crate) fn after_visitor_event(
 ) -> Result<Option<Profile>, EventRejection> {
     if device::is_removal(&event) {
         event.traits.clear();
-        return profile::after_event(&turn.state.profile, &event, times, turn.log, turn.environment.settings.format);
+        return profile::after_event(&turn.state.profile, &event, times, turn.log);
     }
     unsigned::restricted_profile_after(turn, &mut event, times, |before, after| {
         unsigned::mark_and_compare(turn, before, after) && before.suppressed == after.suppressed

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use baton_governance::{Provenance, SendLedger};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::SendId;
 use baton_model::profile::Profile;
@@ -53,10 +52,8 @@ pub(super) fn run(
     output.outbox.extend(old.ledger.pending().map(|send| OutboxChange::Withdraw(send.id)));
     let left = |segment: &SegmentId| SegmentMemberChange { segment: segment.clone(), entered: false };
     output.memberships.extend(old.segments.members.keys().map(left));
-    if turn.environment.settings.format >= DataFormat::SUBSCRIBERS {
-        // The person has not left, so the primary counts what the merge changes.
-        output.counted.extend(old.segments.members.keys().map(|segment| left(segment).counted(turn.at, -1)));
-    }
+    // The person has not left, so the primary counts what the merge changes.
+    output.counted.extend(old.segments.members.keys().map(|segment| left(segment).counted(turn.at, -1)));
     let state = Arc::new(handover(old, turn.at));
     let state = Some(if is_forced { without_sensitive(&state) } else { state });
     let seal = AliasSeal { into, confirmed_at: is_forced.then_some(turn.at), claim, state };

@@ -9,7 +9,6 @@ use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::confirmation::{SIGN_UP_ID_PREFIX, confirmed_on};
 use baton_model::conversation::AgentAction;
 use baton_model::event::{EventKind, FAN_OUT, IMPORTED, MESSAGE_RECEIVED, SUPPORT, UNVERIFIED_MESSAGE_RECEIVED};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{BROWSER_KEY, IdentityStatus, MATCHED_BY, SubscriberMerging, is_from_visitor};
 use baton_model::profile::Profile;
@@ -137,7 +136,7 @@ pub fn identity_from_history(id: &CustomerId, current: &Profile, history: &[Hist
     let mut profile = Profile::default();
     for row in history {
         let HistoryInput::Event { event, traits, .. } = &row.input else { continue };
-        // Release 0.3.0 marked neither the rows of contacts nor signed browser events.
+        // Inputs that were stored below format 10 mark neither the rows of contacts nor signed browser events.
         let is_contact = event.kind == EventKind::Identify
             && event.context.contains(IMPORTED)
             && traits.get(EMAIL).and_then(Value::as_str) == Some(id.as_str());
@@ -207,7 +206,7 @@ pub fn is_unverified(traits: &Fields) -> bool {
 }
 
 fn is_tracked(turn: &Turn<'_>) -> bool {
-    turn.supports(DataFormat::SUBSCRIBERS) && !turn.id.is_visitor() && !turn.id.is_sign_up()
+    !turn.id.is_visitor() && !turn.id.is_sign_up()
 }
 
 fn email_of(traits: &Fields) -> Option<LookupAddress> {

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 
 use baton_journey::goal::Goal;
 use baton_journey::step::call::CALL_CHANNEL;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::send::{MessageStatus, OutboundMessage};
@@ -38,7 +37,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
     let credited = turn.state.enrolments.analytics.touches_of(event).filter(|_| signal.is_refund());
     let is_eligible = |send: &OutboundMessage| match &credited {
         Some(credited) => credited.contains(&send.id),
-        None => !(turn.supports(DataFormat::ORDER_KEYS) && had_failed(send, event)),
+        None => !had_failed(send, event),
     };
     let mut touches = Vec::new();
     for (enrolment, value) in values {

@@ -15,7 +15,6 @@ use baton_governance::Provenance;
 use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, journey_started_by};
 use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::event::Event;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, Run};
 use baton_model::reason::{Reason, ReasonCode};
@@ -75,7 +74,7 @@ pub(crate) fn react_late(turn: &mut Turn<'_>, event: &Arc<StoredEvent>, is_trust
 }
 
 fn replaces_live(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> bool {
-    if journey.reentry.on_duplicate_key == OnDuplicateKey::Ignore || !turn.supports(DataFormat::EVENT_ORDER) {
+    if journey.reentry.on_duplicate_key == OnDuplicateKey::Ignore {
         return false;
     }
     let key = patterns::key_of(turn, journey, event);
@@ -162,7 +161,7 @@ pub(super) fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &
 
 /// Ends the enrolment that a trigger would have restarted, had an exit rule not already applied to the new one.
 fn end_replaced(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) {
-    if !turn.supports(DataFormat::EVENT_ORDER) || turn.provenance_of(event).is_guest() {
+    if turn.provenance_of(event).is_guest() {
         return;
     }
     let key = patterns::key_of(turn, journey, event);

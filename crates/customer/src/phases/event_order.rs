@@ -10,7 +10,6 @@ use std::sync::Arc;
 use baton_governance::EventTrust;
 use baton_journey::journey::{EntryTrigger, EventPattern, Journey, OnDuplicateKey, journey_started_by};
 use baton_journey::step::{JourneyStep, StepKind, StepTarget};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -49,8 +48,7 @@ impl EventTime {
 
 /// Whether an event happened before the one that an enrolment runs on, and therefore cannot end it or its wait.
 pub(crate) fn predates(turn: &Turn<'_>, event: &StoredEvent, id: EnrolmentId) -> bool {
-    turn.supports(DataFormat::EVENT_ORDER)
-        && turn.enrolment(id).is_some_and(|enrolment| EventTime::of(&enrolment.event).has_overtaken(event))
+    turn.enrolment(id).is_some_and(|enrolment| EventTime::of(&enrolment.event).has_overtaken(event))
 }
 
 /// Refuses a trigger that has been overtaken by an exit, or by another trigger that would have replaced it. `live` is
@@ -122,7 +120,7 @@ pub(crate) fn arrived_before_wait(
     let enrolment = turn.enrolment(id).filter(|it| pattern.match_key && it.key.is_some())?;
     let is_wait = |step| journey.find(step).is_some_and(|(_, step)| step.kind.is_wait());
     let waits: u32 = enrolment.visits.iter().filter(|(step, _)| is_wait(step)).map(|(_, visits)| visits.0).sum();
-    if !turn.supports(DataFormat::EVENT_ORDER) || enrolment.provenance().is_guest() {
+    if enrolment.provenance().is_guest() {
         return None;
     }
     let received_after = if waits > 1 { preceding_messages_began(turn, journey, enrolment)? } else { Timestamp::MIN };
@@ -167,7 +165,7 @@ fn preceding_messages_began(turn: &Turn<'_>, journey: &Journey, enrolment: &Enro
 
 /// Whether an event is compared with the customer's other events. That of a guest is another person's.
 fn is_ordered(turn: &Turn<'_>, event: &StoredEvent) -> bool {
-    turn.supports(DataFormat::EVENT_ORDER) && event.client_timestamp.is_some() && !turn.provenance_of(event).is_guest()
+    event.client_timestamp.is_some() && !turn.provenance_of(event).is_guest()
 }
 
 /// The events that arrived before this one and happened after it.

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use baton_journey::journey::{ExitRule, ExitTrigger, Journey};
 use baton_model::decision::{CheckRecord, DecisionOutcome};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -256,8 +255,7 @@ pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentExit) 
         experiments::convert_enrolment(turn, id);
     }
     goals::watch_after_exit(turn, &enrolment, ending.goal);
-    // The sends are detached like those that are overdue in a catch-up, so this needs that data format.
-    if ending.reason.code == ReasonCode::StepBudget && turn.environment.settings.format >= DataFormat::CATCH_UP {
+    if ending.reason.code == ReasonCode::StepBudget {
         baton_governance::detach_transactional(id, &enrolment.render_data(), &mut turn.state.ledger);
     }
     turn.cancel_sends(id, &ending.reason);

@@ -10,13 +10,11 @@ use std::sync::Arc;
 use baton_governance::PolicyTrial;
 use baton_journey::journey::Journey;
 use baton_learning::to_parts;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, PolicyId, SegmentId};
 use baton_model::value::EncodedFields;
 use baton_stats::{AssignmentWeighting, CounterDelta, CounterKey, CounterKind, CounterValue, StatsSubject, VariantRef};
-use jiff::Timestamp;
 
 use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
 use super::participants;
@@ -44,7 +42,7 @@ pub(super) fn record_holdout_side(
     key: Option<&CorrelationKey>,
     held_out: bool,
 ) {
-    if journey.holdout.share <= 0.0 || turn.environment.settings.format < DataFormat::STATISTICS {
+    if journey.holdout.share <= 0.0 {
         return;
     }
     let known = &turn.state.enrolments.experiments.holdouts;
@@ -102,8 +100,7 @@ pub(crate) fn assign(
     counted: Option<VariantAllocation<'_>>,
 ) {
     let enrolments = Arc::clone(&turn.state.enrolments);
-    let format = turn.environment.settings.format;
-    let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= DataFormat::STATISTICS) else { return };
+    let Some(enrolment) = enrolments.live.get(&id) else { return };
     let known = &enrolments.experiments.assignments;
     if known.iter().any(|known| known.enrolment == id && known.variant.split == variant.split) {
         return;
@@ -122,7 +119,7 @@ pub(crate) fn assign(
     }
     let chance = counted.as_ref().and_then(|counted| counted.adapted.as_ref()).map_or(0.0, |(_, chance)| *chance);
     let trial = counted.and_then(|VariantAllocation { version, journey, adapted }| {
-        let watch = if journey.goal.is_some() && format >= DataFormat::TRIALS {
+        let watch = if journey.goal.is_some() {
             watch_goal(turn, journey, enrolment.key.as_ref(), enrolment.context())?
         } else {
             ConversionWatch::Enrolment
@@ -191,10 +188,9 @@ pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
                     && turn.at.duration_since(event.occurred_at) <= turn.environment.settings.trigger_max_age
             }),
         };
-        let conversion_value = conversion.amount.filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
         let value =
-            signal.add_to_total(trial.value, conversion_value.and_then(Result::ok).unwrap_or_default()) - trial.value;
-        is_within.then(|| convert(turn, arm, trial, value, conversion_value.is_some() && until.is_some()))
+            signal.add_to_total(trial.value, conversion.amount.and_then(Result::ok).unwrap_or_default()) - trial.value;
+        is_within.then(|| convert(turn, arm, trial, value, conversion.amount.is_some() && until.is_some()))
     });
     if turn.state.enrolments.experiments.absorbed.iter().any(|(_, side)| side.trial.watch == ConversionWatch::Closed) {
         experiments_mut(turn).absorbed.retain(|(_, side)| side.trial.watch != ConversionWatch::Closed);
@@ -282,7 +278,7 @@ fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &Co
         (None, ExperimentOwner::Journey(journey)) => turn.environment.library.last_changed(journey, trial.version),
         (None, ExperimentOwner::Policy(_)) => return,
     };
-    let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
+    let at = trial.watch.until();
     for segment in [None].into_iter().chain(trial.segments.iter().cloned().map(Some)) {
         let subject = StatsSubject { scope: arm.scope(), version };
         let weighting = trial.stratum.as_ref().map(|stratum| Arc::clone(&stratum.weighting));

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 
 use super::retention::ExpiredRows;
@@ -40,11 +39,7 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<FinishOutput, AbortReason> {
     }
     crate::conversation::finish(turn);
     let removed = retention::apply(turn);
-    // Earlier formats do not store which segments were too expensive to evaluate, so the next decision finds that out
-    // again.
-    let is_unstored =
-        !turn.state.segments.undecided.is_empty() && turn.environment.settings.format < DataFormat::RULE_STATE;
-    let has_stale_rules = is_unstored || !turn.changed_facts.is_empty();
+    let has_stale_rules = !turn.changed_facts.is_empty();
     if turn.state.enrolments.has_stale_rules != has_stale_rules {
         Arc::make_mut(&mut turn.state.enrolments).has_stale_rules = has_stale_rules;
     }

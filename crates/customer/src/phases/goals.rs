@@ -11,7 +11,6 @@ use baton_journey::goal::{Goal, GoalTrigger};
 use baton_journey::journey::Journey;
 use baton_journey::revenue::LATENESS_DEFAULT;
 use baton_model::decision::{DecisionOutcome, EnrolmentRef};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::send::{MessageStatus, OutboundMessage};
@@ -284,9 +283,8 @@ pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: 
         return;
     };
     let is_earlier = ended.event.occurred_at.as_second() < ended.entered_at.as_second();
-    let since =
-        (is_earlier && turn.environment.settings.format >= DataFormat::REVENUE).then_some(ended.event.occurred_at);
-    let keeps_context = goal.reads_context() && turn.environment.settings.format >= DataFormat::TRIALS;
+    let since = is_earlier.then_some(ended.event.occurred_at);
+    let keeps_context = goal.reads_context();
     // A long return period keeps windows that have had no order to refund. They must not displace the others.
     let late = saturating_add(turn.at, -LATENESS_DEFAULT);
     let importance = |goal: &OpenGoal| (goal.is_reached || late <= goal.until, goal.until);

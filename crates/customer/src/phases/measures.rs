@@ -4,9 +4,7 @@
 use std::sync::Arc;
 
 use baton_journey::measure::{EventFilter, EventMeasure, MeasuredQuantity};
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
 use baton_model::text_id::{CorrelationKey, MeasureId};
 use baton_model::value::Value;
@@ -70,7 +68,6 @@ pub(crate) fn retract_duplicates(turn: &mut Turn<'_>, theirs: &AnalyticsState) {
     for (key, stopwatch) in &theirs.stopwatches {
         if !stopwatch.is_completed
             && turn.state.enrolments.analytics.stopwatches.contains_key(key)
-            && turn.supports(DataFormat::ORDER_KEYS)
             && let Some(measure) = current.measures.get(&key.0)
         {
             add(turn, measure, stopwatch.started_at, CounterKind::Started, CounterValue::from_count(-1));
@@ -144,8 +141,6 @@ fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: 
 }
 
 fn add(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: CounterKind, amount: CounterValue) {
-    let version =
-        if turn.environment.settings.format >= DataFormat::REVENUE { measure.edition } else { DefinitionsVersion(0) };
-    let subject = StatsSubject { scope: StatsScope::Measure(measure.id.clone()), version };
+    let subject = StatsSubject { scope: StatsScope::Measure(measure.id.clone()), version: measure.edition };
     turn.output.counted.push(CounterDelta { subject, at: Some(at), key: CounterKey::new(statistic), amount });
 }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use baton_journey::journey::{Journey, RunningEnrolments, RunningPolicy};
 use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::decision::DecisionOutcome;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::OutboundMessage;
@@ -82,7 +81,7 @@ pub(crate) fn migrate_enrolments(turn: &mut Turn<'_>, previous: DefinitionsVersi
         };
         moved.extend(moves.then_some(id));
     }
-    if !withdrawn.is_empty() && turn.supports(DataFormat::BROADCAST_REPORTS) {
+    if !withdrawn.is_empty() {
         // The customer may enter again, and must then reach the goal only once.
         let goals = &mut Arc::make_mut(&mut turn.state.enrolments).open_goals;
         goals.retain(|goal| goal.is_reached || !withdrawn.contains(&goal.enrolment));

@@ -12,7 +12,6 @@ use baton_journey::experiment::{ENFORCED, ENTERED, HELD_OUT, WAIVED};
 use baton_journey::journey::Journey;
 use baton_journey::step::split::{SplitStep, SplitUnit};
 use baton_learning::to_parts;
-use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, PolicyId};
 use baton_model::value::EncodedFields;
@@ -111,7 +110,7 @@ pub(super) fn join_split(
 
 /// Adds a customer who is new to the trial of a policy, and whose window ends at `until`.
 pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId, trial: &PolicyTrial, until: Timestamp) {
-    if !turn.supports(DataFormat::TRIAL_VERDICTS) || !make_room(turn) {
+    if !make_room(turn) {
         return;
     }
     let (arm, chance) = if trial.waives(turn.id) { (WAIVED, trial.share) } else { (ENFORCED, 1.0 - trial.share) };
@@ -220,7 +219,7 @@ fn converts(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'
 fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocation<'_>) -> Option<()> {
     let ArmAllocation { version, cohort, arm, kind, chance } = allocation;
     let journey = entry.journey;
-    let window = journey.window().filter(|_| turn.environment.settings.format >= DataFormat::REVENUE)?;
+    let window = journey.window()?;
     if !make_room(turn) {
         return None;
     }

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use baton_governance::SendLedger;
 use baton_model::decision::DecisionCause;
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::SendId;
 use baton_model::send::OutboundMessage;
@@ -135,12 +134,7 @@ pub(super) fn next_sweep(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Times
     let newest = marks.back()?.at.as_millisecond();
     let idle_since = if is_closed { newest } else { newest + millis(RetentionMarks::SPACING) };
     let from = if is_closed { turn.at.as_millisecond() } else { idle_since };
-    let is_scaled = turn.supports(DataFormat::SCALED_SWEEPS);
-    let gap = if is_scaled {
-        millis(SWEEP_GAP_MIN).min(millis(settings.history_retention) / 14)
-    } else {
-        millis(SWEEP_GAP_MIN)
-    };
+    let gap = millis(SWEEP_GAP_MIN).min(millis(settings.history_retention) / 14);
     // `index` is that of the first mark after the oldest row.
     let expiry = |index: usize, retention: SignedDuration| {
         let oldest = marks.get(index).map(|mark| mark.at.as_millisecond()).or((!is_closed).then_some(idle_since))?;
@@ -162,8 +156,7 @@ pub(super) fn next_sweep(turn: &Turn<'_>, removed: &ExpiredRows) -> Option<Times
 /// Whether the retention timer was armed under a longer retention than the current one.
 pub(crate) fn is_sweep_too_late(turn: &Turn<'_>) -> bool {
     let armed = turn.state.timers.armed.get(&TimerKey::Retention);
-    turn.supports(DataFormat::SCALED_SWEEPS)
-        && next_sweep(turn, &ExpiredRows::default()).zip(armed).is_some_and(|(due, armed)| due < *armed)
+    next_sweep(turn, &ExpiredRows::default()).zip(armed).is_some_and(|(due, armed)| due < *armed)
 }
 
 /// Makes this decision a sweep, if the timer would come too late. Returns whether it did.
@@ -188,14 +181,12 @@ fn is_sweep_only(turn: &Turn<'_>) -> bool {
 /// interval, because any decision since then would have added a mark. Returns whether it added marks.
 fn add_marks(turn: &mut Turn<'_>, is_sweep: bool) -> bool {
     let due = turn.state.marks.marks.back().map(|newest| saturating_add(newest.at, RetentionMarks::SPACING));
-    // Nodes of earlier formats would add inputs after closed marks without opening them.
-    let closes = is_sweep && turn.environment.settings.format >= DataFormat::RENDER_INPUTS;
     let instants = match due {
-        _ if turn.state.marks.are_closed() && closes => return false,
+        _ if turn.state.marks.are_closed() && is_sweep => return false,
         _ if turn.state.marks.are_closed() => [Some(turn.at), None],
         Some(due) if turn.at < due => return false,
         // Two equal marks mean that the marks are closed.
-        Some(due) if closes => [Some(due), Some(due)],
+        Some(due) if is_sweep => [Some(due), Some(due)],
         _ => [due.filter(|due| *due < turn.at), Some(turn.at)],
     };
     let input = turn.output.rows.first().map_or(turn.state.head.next_input, |row| row.number);

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_journey::revenue::Revenue;
-use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::text_id::CorrelationKey;
@@ -89,7 +88,7 @@ pub(super) fn events_up_to(turn: &Turn<'_>, last: &StoredEvent) -> Vec<Arc<Store
 /// and the messages that it has credited.
 pub(super) fn remember_order(turn: &mut Turn<'_>, event: &StoredEvent, touches: Vec<SendId>) {
     let is_refundable = |revenue: &Revenue| revenue.refund.is_some() && revenue.orders.name == event.name;
-    if !turn.supports(DataFormat::ORDER_KEYS) || !turn.current.revenue.as_deref().is_some_and(is_refundable) {
+    if !turn.current.revenue.as_deref().is_some_and(is_refundable) {
         return;
     }
     let analytics = &mut Arc::make_mut(&mut turn.state.enrolments).analytics;
@@ -157,7 +156,7 @@ fn is_order(turn: &mut Turn<'_>, revenue: &Revenue, event: &StoredEvent) -> bool
 
 /// The key by which an order counts once. Returns `None` if the event is not an order, or has no key.
 fn order_key(turn: &mut Turn<'_>, revenue: &Revenue, event: &StoredEvent) -> Option<CorrelationKey> {
-    let key = revenue.key.as_ref().filter(|_| turn.supports(DataFormat::ORDER_KEYS) && is_order(turn, revenue, event));
+    let key = revenue.key.as_ref().filter(|_| is_order(turn, revenue, event));
     key_of(turn, key, event)
 }
 

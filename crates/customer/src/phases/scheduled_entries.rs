@@ -16,7 +16,6 @@ use baton_journey::due_date::DueDate;
 use baton_journey::journey::{EntryTrigger, Journey};
 use baton_journey::schedule::ScheduleKind;
 use baton_journey::timetable::{LATE_MAX, TimetableEntry};
-use baton_model::format::DataFormat;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::time::saturating_add;
 use jiff::Timestamp;
@@ -188,7 +187,7 @@ pub(crate) fn on_zone_change(turn: &mut Turn<'_>) {
         let Some(journey) = current.journeys.get(id) else { continue };
         match known.served.get(id) {
             Some(served) => scheduled.set_due(journey, next_occurrence(turn, journey, *served, Timestamp::MIN)),
-            // An earlier format stored no progress, so the schedule counts from now.
+            // Layout version 1 of the enrolments has no progress, so the schedule counts from now.
             None if journey.entry.schedule.is_some() && *stored_due > turn.due => {
                 let now = served_until(turn, journey, turn.at);
                 scheduled.set_next(journey, now, next_occurrence(turn, journey, now, turn.at));
@@ -255,12 +254,8 @@ fn next_as_candidate(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, a
     }
 }
 
-/// Whether the schedule may admit the customer without another input. Nodes of earlier releases do not notice that a
-/// customer becomes a candidate, so every customer is one while such nodes may lead.
+/// Whether the schedule may admit the customer without another input.
 fn is_candidate(turn: &mut Turn<'_>, journey: &Journey) -> bool {
-    if turn.environment.settings.format < DataFormat::AUDIENCE_TIMERS {
-        return true;
-    }
     let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
     let mut conditions = journey.entry.schedule.iter().flat_map(|schedule| &schedule.candidates.conditions);
     !journey.valid.has_ended(turn.due, &turn.zone_for(journey))

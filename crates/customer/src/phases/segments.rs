@@ -11,7 +11,6 @@ use baton_journey::definitions::Definitions;
 use baton_journey::rebuild::SegmentRebuild;
 use baton_journey::segment::Segment;
 use baton_model::decision::DecisionOutcome;
-use baton_model::format::DataFormat;
 use baton_model::text_id::SegmentId;
 use baton_rules::Rule;
 
@@ -114,7 +113,7 @@ fn evaluate(turn: &mut Turn<'_>, segment: &Segment) -> Option<bool> {
             None => flips.remove(&segment.id),
         };
     }
-    let is_member = outcome.value && !(turn.id.is_sign_up() && turn.supports(DataFormat::SUBSCRIBERS));
+    let is_member = outcome.value && !turn.id.is_sign_up();
     (has_value && turn.state.segments.members.contains_key(&segment.id) != is_member).then_some(is_member)
 }
 

@@ -4,7 +4,6 @@
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
 use baton_journey::step::{JourneyStep, StepKind};
-use baton_model::format::DataFormat;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CorrelationKey, JourneyId};
@@ -44,8 +43,7 @@ fn is_overruled(turn: &mut Turn<'_>, enrolment: &Enrolment) -> bool {
         new.entry.schedule.iter().any(|schedule| !schedule.candidates.reads.segments.is_disjoint(&turn.new_segments));
     let is_left_out = (old.digest != new.digest || has_new_segment)
         && entries::event_independent_refusal(turn, new) == Some(ReasonCode::EntryWhere);
-    turn.environment.settings.format >= DataFormat::CAMPAIGNS
-        && (is_left_out || (is_ahead && start(&old) != start(new)))
+    is_left_out || (is_ahead && start(&old) != start(new))
 }
 
 /// The version that last ended a journey's enrolments, if it cancelled a broadcast.

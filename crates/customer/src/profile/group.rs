@@ -2,7 +2,6 @@
 
 use baton_model::customer_set::GROUP_TRAIT;
 use baton_model::event::{Event, FAN_OUT};
-use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::profile::Profile;
 use baton_model::taxonomy::text_or_number;
@@ -17,15 +16,12 @@ const ID: &str = "id";
 /// Applies a group event, whose `properties.group_id` becomes the `id`. For the customer's own group, it changes only
 /// the traits that it names, and null removes one. Another id replaces the group. A fan-out says nothing about
 /// who is a member.
-pub(super) fn join(profile: &mut Profile, event: &Event, at: Timestamp, format: DataFormat) {
+pub(super) fn join(profile: &mut Profile, event: &Event, at: Timestamp) {
     let name = GROUP_TRAIT.to_owned();
     let id = event.properties.get("group_id").map(|id| (ID.to_owned(), id));
     let mut stated: Fields = event.traits.clone().into_iter().chain(id).collect();
     if stated.is_empty() {
         return;
-    }
-    if format < DataFormat::FAN_OUTS {
-        return profile.update_traits([(&name, &Value::Map(stated))], at);
     }
     let states_membership = !event.context.contains(FAN_OUT);
     if let Some(mut group) = own_group(profile, event, &stated) {
@@ -54,10 +50,8 @@ pub(super) fn keep_later_traits(before: &Profile, after: &mut Profile, event: &E
 
 /// Whether an event must leave the group alone: a stranger may have sent it, and a trusted sender has set the group.
 /// Any change would make the group untrusted, and so cut the customer off from its events.
-pub(super) fn is_protected(profile: &Profile, event: &Event, format: DataFormat) -> bool {
-    format >= DataFormat::FAN_OUTS
-        && profile.trusted_trait(GROUP_TRAIT).is_some_and(|group| group.at([ID]).is_some())
-        && is_untrusted(event)
+pub(super) fn is_protected(profile: &Profile, event: &Event) -> bool {
+    profile.trusted_trait(GROUP_TRAIT).is_some_and(|group| group.at([ID]).is_some()) && is_untrusted(event)
 }
 
 pub(super) fn is_untrusted(event: &Event) -> bool {

@@ -2,7 +2,6 @@
 //! contact takes one decision.
 
 use baton_model::event::{Event, EventKind, IMPORTED};
-use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::{Consent, Subscription};
@@ -30,7 +29,7 @@ pub struct ImportedConsent {
     pub source: String,
     /// When they agreed, if that is known.
     pub time: Option<Timestamp>,
-    /// The import, if the data format can record it.
+    /// The import. Events that were stored below format 10 may name none.
     pub import: Option<ImportId>,
 }
 
@@ -70,7 +69,7 @@ impl ImportedConsent {
         })
     }
 
-    pub(super) fn from_event(event: &Event, format: DataFormat) -> Option<Self> {
+    pub(super) fn from_event(event: &Event) -> Option<Self> {
         if !is_import(event) {
             return None;
         }
@@ -81,7 +80,7 @@ impl ImportedConsent {
             source: fields.get("source")?.as_str()?.to_owned(),
             time: fields.get("time").and_then(|time| time.as_str()?.parse().ok()),
             import: match fields.get("import") {
-                Some(Value::Int(id)) if format >= DataFormat::SUBSCRIBERS => Some(ImportId(id.cast_unsigned())),
+                Some(Value::Int(id)) => Some(ImportId(id.cast_unsigned())),
                 _ => None,
             },
         })

@@ -2,7 +2,6 @@
 //! helpers take the parts of an event as JSON.
 
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::profile::{Consent, Profile, Subscription};
 use baton_model::text_id::{EventName, MessageId, PurposeId, TopicId};
 use baton_model::value::Fields;
@@ -40,22 +39,20 @@ fn event_times() -> EventTimes {
 
 fn track(profile: &mut Profile, name: &str, properties: &str) -> Result<(), EventRejection> {
     let event = event(EventKind::Track, name, properties, "{}", "{}");
-    after_event(profile, &event, event_times(), &EventLog::default(), DataFormat::NEWEST)
+    after_event(profile, &event, event_times(), &EventLog::default())
         .map(|changed| *profile = changed.unwrap_or_else(|| profile.clone()))
 }
 
 fn identify(profile: &mut Profile, traits: &str) {
     let event = event(EventKind::Identify, "identify", "{}", "{}", traits);
-    *profile = after_event(profile, &event, event_times(), &EventLog::default(), DataFormat::NEWEST)
-        .unwrap()
-        .unwrap_or_else(|| profile.clone());
+    *profile =
+        after_event(profile, &event, event_times(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
 }
 
 fn track_with_context(profile: &mut Profile, context: &str) {
     let event = event(EventKind::Track, "Seen", "{}", context, "{}");
-    *profile = after_event(profile, &event, event_times(), &EventLog::default(), DataFormat::NEWEST)
-        .unwrap()
-        .unwrap_or_else(|| profile.clone());
+    *profile =
+        after_event(profile, &event, event_times(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
 }
 
 #[test]
@@ -71,14 +68,9 @@ fn group_traits_are_nested_under_the_group_trait() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
     let event = event(EventKind::Group, "group", r#"{"group_id": "g1"}"#, "{}", r#"{"plan": "pro"}"#);
-    let profile =
-        after_event(&profile, &event, event_times(), &EventLog::default(), DataFormat::NEWEST).unwrap().unwrap();
+    let profile = after_event(&profile, &event, event_times(), &EventLog::default()).unwrap().unwrap();
     assert_eq!(profile.traits, fields(r#"{"plan": "free", "group": {"id": "g1", "plan": "pro"}}"#));
-    assert_eq!(
-        after_event(&profile, &event, event_times(), &EventLog::default(), DataFormat::NEWEST),
-        Ok(None),
-        "a repeat is a no-op"
-    );
+    assert_eq!(after_event(&profile, &event, event_times(), &EventLog::default()), Ok(None), "a repeat is a no-op");
 }
 
 #[test]
@@ -86,7 +78,7 @@ fn repeating_a_trait_changes_nothing() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
     let repeated = event(EventKind::Identify, "identify", "{}", "{}", r#"{"plan": "free"}"#);
-    assert_eq!(after_event(&profile, &repeated, event_times(), &EventLog::default(), DataFormat::NEWEST), Ok(None));
+    assert_eq!(after_event(&profile, &repeated, event_times(), &EventLog::default()), Ok(None));
 }
 
 #[test]
@@ -155,15 +147,9 @@ fn devices_are_kept_by_token_and_bounded() {
         let at = event_times().received_at + jiff::SignedDuration::from_secs(number);
         let context = format!(r#"{{"device": {{"token": "t{number}", "type": "ios"}}}}"#);
         let event = event(EventKind::Track, "Seen", "{}", &context, "{}");
-        profile = after_event(
-            &profile,
-            &event,
-            EventTimes { received_at: at, occurred_at: at },
-            &EventLog::default(),
-            DataFormat::NEWEST,
-        )
-        .unwrap()
-        .unwrap();
+        profile = after_event(&profile, &event, EventTimes { received_at: at, occurred_at: at }, &EventLog::default())
+            .unwrap()
+            .unwrap();
     }
     assert_eq!(profile.devices.len(), 20);
     assert!(profile.devices.contains_key("t29") && !profile.devices.contains_key("t9"));
@@ -192,14 +178,9 @@ fn a_removed_device_stays_removed_until_it_is_registered_again() {
     ] {
         let at = event_times().received_at + jiff::SignedDuration::from_secs(second);
         let event = event(EventKind::Track, name, properties, context, "{}");
-        let changed = after_event(
-            &profile,
-            &event,
-            EventTimes { received_at: at, occurred_at: at },
-            &EventLog::default(),
-            DataFormat::NEWEST,
-        )
-        .unwrap();
+        let changed =
+            after_event(&profile, &event, EventTimes { received_at: at, occurred_at: at }, &EventLog::default())
+                .unwrap();
         profile = changed.unwrap_or(profile);
         assert_eq!(profile.devices.len(), devices, "{name} at second {second}");
         assert_eq!(crate::registered_device(&event).is_some(), name == "Seen");

@@ -13,6 +13,7 @@ use baton_model::send::OutboundMessage;
 use baton_model::text_id::CorrelationKey;
 use jiff::Timestamp;
 
+use super::old_messages::as_sent;
 use super::permit::permit_position;
 use super::{HistoryReplayer, OriginalRun, RecordedHistory, ReplayDocuments, ReplayLimitError};
 use crate::{
@@ -58,11 +59,13 @@ pub fn recover_enrolment_data(
         settings,
     );
     for input in inputs {
-        replay.replay_input(input)?;
+        replay.replay_input(as_sent(input))?;
     }
+    let (id, enrolment) =
+        replay.counterpart(id, send).map_or((id, send.enrolment), |found| (found.id, found.enrolment));
     let replayed = replay.customer.sections();
     let of_overdue = replayed.ledger.detached().get(&id).and_then(|overdue| overdue.enrolment_data.clone());
-    Ok(of_overdue.or_else(|| replayed.enrolments.live.get(&send.enrolment).map(Enrolment::render_data)).or(from_live))
+    Ok(of_overdue.or_else(|| replayed.enrolments.live.get(&enrolment).map(Enrolment::render_data)).or(from_live))
 }
 
 /// Approximates the customer before `inputs` when earlier inputs have expired. It assumes their current traits,

@@ -7,7 +7,9 @@ use baton_journey::definitions::Definitions;
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, SendId};
+use baton_model::send::OutboundMessage;
 
+use super::old_messages::as_sent;
 use super::{HistoryReplayer, OriginalRun, RecordedHistory, ReplayDocuments, ReplayLimitError};
 use crate::{CommandResponse, Customer, DecisionSettings, DeliveryPermit, HistoryInput, HistoryRow, PermitResponse};
 
@@ -27,10 +29,12 @@ pub enum ReplayedPermit {
     Forgotten,
 }
 
-/// Reconstructs the permit of the attempt that the provider accepted, or else of the last attempt.
+/// Reconstructs the permit of the attempt that the provider accepted, or else of the last attempt. `record` is the
+/// send in the customer's ledger, if that still has it.
 pub fn replay_permit(
     recorded: RecordedHistory,
     send: SendId,
+    record: Option<&OutboundMessage>,
     versions: Arc<DefinitionsLibrary>,
     cluster: ClusterId,
     settings: &DecisionSettings,
@@ -48,9 +52,17 @@ pub fn replay_permit(
     let mut replay =
         HistoryReplayer::new(Customer::new(customer), original, ReplayDocuments::Original(versions), cluster, settings);
     let mut given = ReplayedPermit::NotAttempted;
-    for input in inputs {
+    for (position, input) in inputs.into_iter().enumerate() {
+        let mut input = as_sent(input);
+        let mut wanted = send;
+        if position == index
+            && let HistoryInput::Permit { send: requested, .. } = &mut input.input
+        {
+            wanted = record.and_then(|record| replay.counterpart(send, record)).map_or(send, |found| found.id);
+            *requested = wanted;
+        }
         if let CommandResponse::Permit(PermitResponse::Given(permitted)) = replay.replay_input(input)?
-            && permitted.send == send
+            && permitted.send == wanted
         {
             given = ReplayedPermit::Given { permitted, documents: Arc::clone(replay.library.current()) };
         }

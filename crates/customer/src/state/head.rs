@@ -24,7 +24,7 @@ pub struct CustomerHead {
 }
 
 impl CustomerHead {
-    /// The customer's last activity. Earlier data formats did not store it, so their last decision stands in for it.
+    /// The customer's last activity. For a head from below format 8, which lacks it, it is the last decision.
     pub fn last_active(&self) -> Timestamp {
         self.silent_since.unwrap_or(self.at)
     }

@@ -7,7 +7,6 @@ use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::{CallStep, UrlPart};
-use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::value::{EncodedFields, Fields, Value};
@@ -78,7 +77,7 @@ pub(crate) fn request(turn: &mut Turn<'_>, call: &CallStep, journey: &Journey, e
 /// Evaluates a URL parameter. Returns `None` for `null`, an empty value, `.` or `..`, which would change the path.
 fn param(turn: &mut Turn<'_>, call: &CallStep, name: &str, view: EvaluationView<'_>) -> Option<String> {
     let value = turn.binding_value(call.params.get(name)?, view);
-    let value = into_string(value.filter(|value| *value != Value::Null || !turn.supports(DataFormat::CHECKED_CALLS))?);
+    let value = into_string(value.filter(|value| *value != Value::Null)?);
     (!["", ".", ".."].contains(&value.as_str())).then_some(value)
 }
 
@@ -109,7 +108,7 @@ pub(crate) fn on_response(turn: &mut Turn<'_>, send: SendId, response: &EncodedF
         let values = Fields::from_iter([(output.clone(), Value::Map(response.to_fields()))]);
         context::store(turn, step_visit.id, values) && response.contains(BODY)
     });
-    let outcome = if is_success && !is_stored && turn.supports(DataFormat::CHECKED_CALLS) {
+    let outcome = if is_success && !is_stored {
         let why = "the response is too large for `output`: a body can have 16 KiB, and the context 32 KiB";
         StepOutcome::Error(why.to_owned())
     } else {

@@ -5,7 +5,6 @@ use baton_governance::Provenance;
 use baton_journey::journey::{Journey, OnDuplicateKey};
 use baton_journey::step::StepKind;
 use baton_journey::step::digest::{DIGEST_FIELD, DigestOrder, DigestStep, DigestWindow};
-use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::value::{EncodedFields, Value};
 use jiff::Timestamp;
@@ -42,8 +41,11 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     }
     let base = step_visit.position.base;
     let deadline = deadline(turn, step_visit, digest, base, base);
-    let origins = turn.supports(DataFormat::EVENT_ORDER).then(Vec::new);
-    context::try_store(turn, step_visit.id, Digest { key, origins, ..Digest::default() }.into_context());
+    context::try_store(
+        turn,
+        step_visit.id,
+        Digest { key, origins: Some(Vec::new()), ..Digest::default() }.into_context(),
+    );
     add_items(turn, step_visit.id, &brought, digest);
     if is_past(deadline, base, turn.due) {
         return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));
@@ -109,9 +111,7 @@ fn deadline(
 /// a loop, the items of the step's last visit have already been dealt with.
 fn brought_items(turn: &Turn<'_>, step_visit: StepVisit<'_>) -> Digest {
     let Some(own) = turn.enrolment(step_visit.id) else { return Digest::default() };
-    let keeps_items = turn.supports(DataFormat::EVENT_ORDER)
-        && step_visit.position.visit == Visit(1)
-        && !own.event.properties.contains(DIGEST_FIELD);
+    let keeps_items = step_visit.position.visit == Visit(1) && !own.event.properties.contains(DIGEST_FIELD);
     Digest::from_context(own.context()).filter(|_| keeps_items).unwrap_or_else(|| {
         let mut fields = own.context().to_fields();
         fields.remove(DIGEST_FIELD);

@@ -76,7 +76,7 @@ fn event(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> Res
         return Err(format!("the event would exceed {} bytes", Event::WEIGHT_MAX));
     }
     let times = EventTimes { received_at: turn.at, occurred_at: turn.at };
-    profile::after_event(&turn.state.profile, &event, times, turn.log, turn.environment.settings.format)
+    profile::after_event(&turn.state.profile, &event, times, turn.log)
         .map_err(|rejection| format!("the event is not valid: {}: {}", rejection.field, rejection.detail))?;
     Ok(event)
 }

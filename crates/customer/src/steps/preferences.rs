@@ -6,7 +6,6 @@
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::step::add_or_remove::{ListStep, PreferenceStep};
 use baton_model::customer_set::{CustomerSet, LISTS_TRAIT};
-use baton_model::format::DataFormat;
 use baton_model::permission::{Preference, StatementBasis};
 use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
@@ -85,7 +84,7 @@ pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &List
 fn stated_time(turn: &Turn<'_>, step_visit: StepVisit<'_>) -> Option<Timestamp> {
     let Enrolment { event, entered_at, .. } = turn.enrolment(step_visit.id)?;
     let is_stated = event.client_timestamp.is_some() && *entered_at == step_visit.position.entered_at;
-    (is_stated && turn.supports(DataFormat::EVENT_ORDER)).then_some(event.occurred_at)
+    is_stated.then_some(event.occurred_at)
 }
 
 /// Records a consent or subscription. Whether an opt-in can reverse an opt-out depends on how far the enrolment's entry

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use baton_governance::{OutboxChange, PolicyContext, SendDecision, SendLedger, SendPauses};
 use baton_model::conversation::Conversation;
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
-use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, SendId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::ChannelKind;
@@ -58,7 +57,7 @@ impl Turn<'_> {
             cluster_zone: &settings.fallback_zone,
             erased: false,
             cluster: settings.lineage.unwrap_or(self.environment.cluster),
-            format: self.environment.settings.format,
+
             epoch: self.environment.epoch,
             at: self.at,
         };
@@ -85,7 +84,6 @@ impl Turn<'_> {
             }
             if let DecisionOutcome::Send { send, fate: SendStatusChange::Unknown | SendStatusChange::Dead(_), .. } =
                 decided.verdict
-                && self.environment.settings.format >= DataFormat::UNKNOWN_COUNTED
             {
                 Arc::make_mut(&mut self.state.ledger).count_if_unknown(send);
             }
@@ -125,7 +123,7 @@ impl Turn<'_> {
     fn reserve_inbox_slot(&mut self, id: SendId) -> Option<()> {
         let kind = &self.state.ledger.pending().find(|send| send.id == id)?.kind;
         let is_inbox = self.current.taxonomy.channels.get(&kind.channel)?.kind == ChannelKind::Inbox;
-        if is_inbox && self.environment.settings.format >= DataFormat::MESSAGE_OPTIONS {
+        if is_inbox {
             let lifetime =
                 self.environment.library.message_step(kind.version, &kind.journey, &kind.step)?.expires_after;
             let zone = self.state.zone.get().unwrap_or(&self.environment.settings.fallback_zone);

@@ -20,7 +20,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::decision::{CheckRecord, DecisionOutcome, EnrolmentRef};
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, OutboundMessage, SendState};
@@ -149,7 +148,6 @@ impl DecisionRound<'_, '_> {
         let is_reserved = || {
             let own = self.ledger.pending().filter(is_first).filter(|send| send.kind.journey == intent.journey).count();
             message.category == Category::Transactional
-                && self.context.format >= DataFormat::TRANSACTIONAL_RESERVE
                 && crate::fits_reserve(SendLedger::PENDING_MAX, waiting + channels.len().saturating_sub(1), own)
         };
         if waiting + channels.len() > SendLedger::PENDING_MAX && !is_reserved() {

@@ -1,11 +1,10 @@
 //! The `Policy` document as its author writes it, and its validation and compilation.
 
 use baton_model::document_kind::DocumentKind;
-use baton_model::format::DataFormat;
 use baton_model::send::Category;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, JourneyId, PolicyId, SegmentId, TopicId};
-use baton_rules::{ReferenceTarget, Rule, RuleError, RuleNames, RuleSite};
+use baton_rules::{Rule, RuleError, RuleNames, RuleSite};
 use serde::Deserialize;
 
 use super::channel_role::ChannelRole;
@@ -117,7 +116,6 @@ impl PolicyDocument {
         }
         let segment = self.customers.as_ref().map(|customers| customers.segment.clone());
         if let Some(segment) = &segment {
-            report.add_reference("for", ReferenceTarget::Format(DataFormat::LEARNING));
             report.require_document("for.segment", DocumentKind::Segment, segment, names.segments.contains(segment));
         }
         let trial = self.trial.as_ref().map(|trial| trial.compile(&self.id, &self.checks, names, &mut report).into());
@@ -148,22 +146,15 @@ impl CheckDocument {
             Self::MinGap(document) => {
                 check_scope("min_gap", &document.scope, names.taxonomy, report);
                 check_count("min_gap", &document.count, report);
-                if document.together.is_some() {
-                    report.add_reference("min_gap.together", ReferenceTarget::Format(DataFormat::CHANNELS_TOGETHER));
-                }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
             Self::Spacing(document) => {
                 let channels = document.after.iter().chain([&document.channel]);
                 check_channels("spacing", channels, names.taxonomy, report);
                 check_count("spacing", &document.count, report);
-                if document.together.is_some() {
-                    report.add_reference("spacing.together", ReferenceTarget::Format(DataFormat::CHANNELS_TOGETHER));
-                }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
             Self::LookAhead(check) => {
-                report.add_reference("look_ahead", ReferenceTarget::Format(DataFormat::LOOK_AHEAD));
                 check_channels("look_ahead.channels", &check.channels, names.taxonomy, report);
                 check_channels("look_ahead.before", &check.before, names.taxonomy, report);
                 if !check.within.is_positive() {

@@ -6,7 +6,7 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_model::document_kind::DocumentKind;
 use baton_rules::{HasReferences, ReferenceTarget, RuleError, RuleReference};
 
-/// A policy's errors, and its references to the documents, events and data formats that it depends on. Each has the
+/// A policy's errors, and its references to the documents and events that it depends on. Each has the
 /// path of its field.
 #[derive(Default)]
 pub(super) struct PolicyDiagnostics {

@@ -1,7 +1,6 @@
 //! A policy's `trial`: an experiment that waives the policy for some customers, to measure its effect on conversions.
 
 use baton_model::bucket::HashVersion;
-use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CustomerId, EventName, PolicyId};
 use baton_rules::{Expression, ReferenceTarget, Rule, RuleDocument, RuleNames, RuleSite};
@@ -110,8 +109,6 @@ impl TrialDocument {
                 report.error(format!("checks[{index}]"), message);
             }
         }
-        // Records what the policy depends on: the data format that introduced trials, and the goal event.
-        report.add_reference("trial", ReferenceTarget::Format(DataFormat::LEARNING));
         report.add_reference("trial.goal.event", ReferenceTarget::Event(goal.event.to_string()));
         // A goal can read the same data as a journey's entry rule: an event, but no enrolment context.
         let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RuleSite::ENTRY, names));

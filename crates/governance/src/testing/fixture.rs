@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use baton_model::capabilities::Capabilities;
 use baton_model::event::EventKind;
-use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_model::ids::{ClusterId, DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
 use baton_model::profile::{Consent, Device, Profile, SendingPause, StatedFact, Subscription, SupportTicket};
@@ -226,7 +225,7 @@ impl Fixture {
             zone_assumed: self.zone_assumed,
             erased: self.erased,
             cluster: ClusterId(7),
-            format: DataFormat::NEWEST,
+
             epoch: self.epoch,
             at: self.at,
         };

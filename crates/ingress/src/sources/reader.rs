@@ -202,9 +202,8 @@ impl PartitionReader {
         let pin = open.rows.progress.pin.take();
         let (version, source) = self.source(pin.as_ref().map(|pin| pin.version))?;
         let until = pin.as_ref().map_or(u64::MAX, |pin| pin.until);
-        let format = self.sources().customers.system.format();
         let (mut batch, waiting) =
-            sources.run_blocking(move || (SourceBatch::map(&source, &mut waiting, until, format), waiting)).await?;
+            sources.run_blocking(move || (SourceBatch::map(&source, &mut waiting, until), waiting)).await?;
         let mut pin = pin.unwrap_or(ReplayPin { until: batch.end(), version, found: ResolvedCustomers::new() });
         batch.resolve_customers(&sources.calls, &mut pin.found).await?;
         open.rows.progress.pin = Some(pin);

@@ -29,9 +29,7 @@ impl SourceWebhooks for SourceRuntime {
             let payload =
                 SourcePayload { name, headers: request.headers, body: request.body, ..SourcePayload::default() };
             let mapped = Arc::clone(&source);
-            let format = self.customers.system.format();
-            let map =
-                self.run_blocking(move || SourceBatch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
+            let map = self.run_blocking(move || SourceBatch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX));
             let mut batch = map.await.map_err(WebhookError::Unavailable)?;
             let large = u32::try_from(batch.bytes.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
             let no_room = |_| WebhookError::Unavailable("this node is handling too many large requests".to_owned());

@@ -1,7 +1,6 @@
 //! Checks the blocks of a template, and derives its bodies and variables from them.
 
 use baton_model::brand::{Brand, LANGUAGES};
-use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::value::Value;
 
@@ -16,7 +15,6 @@ const PRODUCTS_DEFAULT: usize = 3;
 
 pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>) {
     for (path, _) in body.all_content() {
-        reporter.require_format(DataFormat::BLOCKS, &path, &["to_check"]);
         let [text, html, mjml, preview_text] = ["text", "html", "mjml", "preview_text"]
             .map(|field| Some(path.field(field)).filter(|field| reporter.tree.find(field).is_some()));
         if body.blocks.is_some() {
@@ -29,7 +27,6 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>
     }
     let Some(blocks) = &body.blocks else { return check_texts(body, reporter) };
     let list = DocumentPath::root().field("blocks");
-    reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["blocks"]);
     if !(1..=BLOCKS_MAX).contains(&blocks.len()) {
         return reporter.add(&list, format!("expected 1 to {BLOCKS_MAX} blocks"));
     }
@@ -37,8 +34,6 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>
         reporter.add(&DocumentPath::root().field("subject"), "an email needs a subject: add `subject`");
     }
     for (index, block) in blocks.iter().enumerate() {
-        reporter.require_format(DataFormat::CARTS_AND_BROWSER_VIEWS, &list.item(index), &["cart"]);
-        reporter.require_format(DataFormat::RECENT_ITEMS_AND_CODES, &list.item(index), &["code"]);
         let problems = block.problems();
         for (field, problem) in &problems {
             reporter.add(&list.item(index).join(field), *problem);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use baton_model::address::is_email;
 use baton_model::brand::{Brand, Rgb, Text};
-use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::PurposeId;
@@ -46,11 +45,6 @@ pub(crate) fn compile(document: &Document, taxonomy: &Taxonomy, errors: &mut Doc
             );
         }
     }
-    reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["typeface", "sender_address", "sender_name"]);
-    if body.logo.as_ref().is_some_and(|url| url.starts_with("http://")) {
-        reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["logo"]);
-    }
-    reporter.require_format(DataFormat::COMPANY_DEFAULTS, &DocumentPath::root(), &["track_new_emails"]);
     if let Some(tracking) = &body.track_new_emails {
         let path = field("track_new_emails").field("consent");
         let known = taxonomy.purposes.keys().map(PurposeId::as_str);

@@ -47,8 +47,8 @@ pub(crate) fn compile(
 }
 
 /// Checks the dates in newly submitted documents, from which `next` was compiled. A delay until a value that is not a
-/// date would fail for every customer. Documents that an earlier release published are not checked, so they keep
-/// working unchanged.
+/// date would fail for every customer. Documents that are already published are not checked, so they keep working
+/// unchanged.
 pub fn check_dates(documents: &[Document], next: &Definitions) -> Result<(), Vec<DocumentError>> {
     let mut errors = DocumentErrors::default();
     for document in documents {

@@ -1,7 +1,6 @@
 //! Validates and compiles a journey's `goal` and `holdout`.
 
 use baton_model::bucket::holdout_seed;
-use baton_model::format::DataFormat;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::StepId;
 use baton_rules::{ReferenceTarget, RuleSite};
@@ -18,9 +17,6 @@ use crate::text::path::DocumentPath;
 /// Compiles a goal, and reports its errors.
 pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Option<Goal> {
     let path = DocumentPath::root().field("goal");
-    cx.reporter.require_format(DataFormat::TRIALS, &path, &["message", "outcome", "status"]);
-    cx.reporter.require_format(DataFormat::REVENUE, &path, &["revenue"]);
-    cx.reporter.require_format(DataFormat::BROADCAST_REPORTS, &path, &["ignore_machines"]);
     if goal.ignore_machines && goal.status != Some(MessageStatus::Opened) {
         let message = "`ignore_machines` needs `status: opened`: for clicks, set `ignore_machines` on the channel";
         cx.error(&path.field("ignore_machines"), message);
@@ -108,7 +104,6 @@ fn check_status(status: MessageStatus, step: Option<&StepId>, path: &DocumentPat
 pub(super) fn holdout(journey: &JourneyDocument, cx: &mut CompileContext<'_>) -> Holdout {
     let HoldoutDocument { share, experiment, seed } = journey.holdout.clone();
     let path = DocumentPath::root().field("holdout");
-    cx.reporter.require_format(DataFormat::TRIALS, &path, &["experiment", "seed"]);
     if !(0.0..=1.0).contains(&share) {
         cx.error(&path.field("share"), format!("invalid share `{share}`: expected a number from 0 to 1, such as 0.05"));
     }

@@ -1,6 +1,5 @@
 //! Validates and compiles one journey: its top-level fields, exit rules and steps.
 
-use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
@@ -97,10 +96,6 @@ fn check_top_level_fields(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
             format!("invalid priority `{priority}`: expected a number from 0 to {PRIORITY_MAX}"),
         );
     }
-    cx.reporter.require_format(DataFormat::BUDGETS, &root, &["budget"]);
-    cx.reporter.require_format(DataFormat::ANALYTICS, &root, &["compare"]);
-    cx.reporter.require_format(DataFormat::SURVEYS, &root, &["why"]);
-    cx.reporter.require_format(DataFormat::SENSITIVE_VALUES, &root, &["sensitive"]);
     check_names(body, cx);
     check_sensitive(body, cx);
     if let Some(why) = &body.why {

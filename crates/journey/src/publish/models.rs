@@ -6,7 +6,6 @@ use std::sync::Arc;
 use baton_learning::classifier::embedding::{LabelDescriptions, ORDINARY_TEXTS};
 use baton_learning::classifier::{ABSTAIN_MAX, LabellingConfig, words};
 use baton_learning::to_parts;
-use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::CatalogId;
 use baton_rules::Formula;
@@ -142,11 +141,9 @@ fn classifier(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) ->
 /// `None` for a classifier that uses no embeddings.
 fn descriptions(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) -> Option<LabelDescriptions> {
     let root = DocumentPath::root();
-    reporter.require_format(DataFormat::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
     let mut labels = BTreeMap::new();
     for (name, label) in &body.labels {
         let path = root.field("labels").field(name);
-        reporter.require_format(DataFormat::CONVERSATIONS, &path, &["description"]);
         if label.description.as_ref().is_some_and(|text| text.trim().is_empty()) {
             reporter.add(&path.field("description"), "the description is empty: write one sentence, or remove it");
         }

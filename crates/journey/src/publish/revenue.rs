@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_rules::{Expression, Rule, RuleNames, RuleSite};
 use jiff::SignedDuration;
@@ -38,7 +37,6 @@ pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut D
     if !(margin > 0.0 && margin <= 1.0) {
         reporter.add(&root.field("margin"), "expected a number above 0 and up to 1, such as 0.4 for 40%");
     }
-    reporter.require_format(DataFormat::ORDER_KEYS, &root, &["key", "refund.within"]);
     let grace = waiting_period(body.grace, LATENESS_DEFAULT, "grace", reporter).unwrap_or(GRACE_DEFAULT);
     let within = body.refund.as_ref().and_then(|refund| refund.within);
     let return_period =

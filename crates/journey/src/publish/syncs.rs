@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_model::sync::ExternalList;
 use baton_model::text_id::{PurposeId, SegmentId, SyncId};
@@ -33,7 +32,6 @@ pub(super) fn compile(
         let mut reporter = reporter(document, errors);
         let root = DocumentPath::root();
         check_names(body, names, &mut reporter);
-        reporter.require_format(DataFormat::FEED, &root, &["brake"]);
         let sync = ListSync {
             id: body.id.clone(),
             digest: DocumentDigest::from_documents(std::slice::from_ref(document)),

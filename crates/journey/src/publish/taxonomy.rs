@@ -1,6 +1,5 @@
 //! Validates and compiles topics, purposes and channels, which together form the taxonomy.
 
-use baton_model::format::DataFormat;
 use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic};
 use baton_model::text_id::ChannelId;
 
@@ -18,8 +17,6 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, errors: &
         let mut reporter = reporter(document, errors);
         match &document.body {
             DocumentBody::Topic(topic) => {
-                reporter.require_format(DataFormat::TOPIC_TEXTS, &root, &["name", "description"]);
-                reporter.require_format(DataFormat::RECIPIENT_PAGES, &root, &["languages", "hidden"]);
                 let id = topic.id.clone();
                 let default = topic.default.into();
                 let channels = topic.channels.clone();
@@ -33,16 +30,6 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, errors: &
             DocumentBody::Channel(channel) => {
                 if let Some(message) = chat_trait_error(channel) {
                     reporter.add(&root.field("trait"), message);
-                }
-                reporter.require_format(DataFormat::ANALYTICS, &root, &["cost"]);
-                reporter.require_format(DataFormat::MESSAGE_OPTIONS, &root, &["ignore_machines"]);
-                reporter.require_format(DataFormat::REVENUE, &root, &["cost_per"]);
-                match channel.address {
-                    ChannelKind::Voice => reporter.require_format(DataFormat::VOICE, &root, &["type"]),
-                    ChannelKind::Chat | ChannelKind::Inbox => {
-                        reporter.require_format(DataFormat::CHATS, &root, &["type"]);
-                    }
-                    _ => {}
                 }
                 taxonomy.channels.insert(channel.id.clone(), compile_channel(channel));
             }

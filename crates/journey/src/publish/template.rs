@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::brand::Brand;
-use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{PurposeId, TemplateId};
@@ -41,10 +40,7 @@ pub(crate) fn compile(
             reporter.add(&DocumentPath::root().field("vars").field(name), message);
         }
         let root = DocumentPath::root();
-        reporter.require_format(DataFormat::TEMPLATE_LANGUAGES, &root, &["from", "reply_to", "languages"]);
-        reporter.require_format(DataFormat::MESSAGE_OPTIONS, &root, &["cc", "bcc", "headers", "attachments", "utm"]);
         for (path, content) in body.all_content() {
-            reporter.require_format(DataFormat::PROVIDER_TEMPLATES, &path, &["mjml", "held", "track"]);
             if content.html.is_some() && content.mjml.is_some() {
                 reporter.add(&path.field("mjml"), "`mjml` and `html` both define the HTML body: remove one of them");
             }
@@ -53,7 +49,6 @@ pub(crate) fn compile(
             }
         }
         check_tracking(body, &set.taxonomy, &mut reporter);
-        reporter.require_format(DataFormat::CARTS_AND_BROWSER_VIEWS, &root, &["view_in_browser"]);
         if body.view_in_browser && !body.has_html() {
             let message =
                 "only an HTML email can be viewed in a browser: add `blocks`, `html` or `mjml`, or remove this";
@@ -197,7 +192,6 @@ fn check_provider_template(
     reporter: &mut DocumentReporter<'_>,
 ) {
     let ProviderTemplateDocument { name, language, parameters, links, .. } = template;
-    reporter.require_format(DataFormat::TEMPLATE_COMPONENTS, path, &["image", "links"]);
     for (index, link) in links.iter().enumerate() {
         if !(1..=BUTTONS_MAX).contains(&link.button) || links[..index].iter().any(|it| it.button == link.button) {
             let message = format!("expected a position from 1 to {BUTTONS_MAX} that no other link has");

@@ -1,6 +1,5 @@
 //! Validates and compiles the variables of a template.
 
-use baton_model::format::DataFormat;
 use baton_model::text_id::{CatalogId, EventName, RecommenderId};
 use baton_rules::{Expression, ReferenceTarget, RuleSite};
 
@@ -22,7 +21,6 @@ pub(super) fn compile(
     reporter: &mut DocumentReporter<'_>,
 ) -> TemplateVariable {
     let VariableDocument { default, mut catalog, recommender, recent, pool, count } = written;
-    reporter.require_format(DataFormat::RECENT_ITEMS_AND_CODES, path, &["recent", "pool"]);
     if let Some(id) = &catalog {
         let known = set.catalogs.keys().map(CatalogId::as_str);
         reporter.check_document_reference(&path.field("catalog"), DocumentKind::Catalog, id.as_str(), known);

@@ -1,6 +1,6 @@
 //! Warnings about documents that are valid, but probably do not do what their author meant.
 //!
-//! These cannot be errors, because documents that earlier releases have published must keep compiling.
+//! These cannot be errors, because documents that are already published must keep compiling.
 
 use std::collections::BTreeSet;
 

@@ -43,13 +43,13 @@ impl JourneyService {
         } else {
             RecordedHistory::from_events(customer, events)
         };
-        let ReplayedDecisions { records, is_truncated: begins_late } =
+        let ReplayedDecisions { records, is_truncated: begins_late, is_approximate: approximate } =
             replay_history(&self.customers, inputs, documents, until.unwrap_or_else(|| clock.now())).await?;
         let end = records.len().min(after + size);
         let decisions = records.iter().take(end).skip(after).map(decision::to_pb).collect();
         let next_page_token =
             if end < records.len() { page::encode_token(&list, &end.to_string()) } else { String::new() };
-        Ok(pb::SimulateResponse { decisions, next_page_token, begins_late })
+        Ok(pb::SimulateResponse { decisions, next_page_token, begins_late, approximate })
     }
 }
 

@@ -6,7 +6,6 @@
 //! is relative to it, and all other times are relative to `decided_at`. Attributes that sends share are in a separate
 //! table, `kinds`, to which each send has an index.
 
-use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
@@ -124,15 +123,6 @@ impl EndedSends {
             send.went_to.get_or_insert(address);
         }
         *self = Self::from_sorted(&all);
-    }
-
-    /// Returns the sends with their address hashes removed.
-    pub fn without_addresses(&self) -> Cow<'_, Self> {
-        if self.headers().all(|(_, header)| header.went_to.is_none()) {
-            return Cow::Borrowed(self);
-        }
-        let all: Vec<OutboundMessage> = self.iter().map(|send| OutboundMessage { went_to: None, ..send }).collect();
-        Cow::Owned(Self::from_sorted(&all))
     }
 
     /// Adds a send, or replaces the one with the same id. Returns `false` and does nothing if the send is not final.

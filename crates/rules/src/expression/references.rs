@@ -2,7 +2,6 @@
 
 use baton_model::document_kind::DocumentKind;
 use baton_model::event::CLASSIFIERS;
-use baton_model::format::DataFormat;
 use baton_model::value::Value;
 
 use super::Expression;
@@ -39,7 +38,6 @@ impl HasReferences for Expression {
             }),
             _ => {}
         });
-        referents.extend(self.reads.vars.then_some(ReferenceTarget::Format(DataFormat::MESSAGE_OPTIONS)));
         referents.into_iter().map(|referent| RuleReference { path: String::new(), referent }).collect()
     }
 }

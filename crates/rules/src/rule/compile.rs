@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::document_kind::DocumentKind;
-use baton_model::format::DataFormat;
 use baton_model::text_id::{EventName, SegmentId};
 
 use super::aggregate::AggregateCondition;
@@ -276,7 +275,6 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
     fn check_name(&mut self, name: Option<&str>) -> Option<()> {
         let Some(name) = name else { return Some(()) };
         self.at("as", |compiler| {
-            compiler.errors.add_reference(ReferenceTarget::Format(DataFormat::SEGMENT_REASONS));
             // Scores are known only where a segment is compiled.
             if compiler.names.scores.is_none() {
                 return compiler.error("only the rule of a segment can name a number: remove `as`");
@@ -334,12 +332,6 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
             step: step.clone(),
             statuses: statuses.clone(),
         });
-        if message.times.is_some() {
-            self.errors.add_reference_at("times", ReferenceTarget::Format(DataFormat::LEARNING));
-        }
-        if opened_by.is_some() {
-            self.errors.add_reference_at("opened_by", ReferenceTarget::Format(DataFormat::BROADCAST_REPORTS));
-        }
         let times = self.at("times", |compiler| compiler.times(message.times))?;
         let is_counted = message.times.is_some();
         Some(MessageCondition { journey, step, channel, opened_by, statuses, window, times, is_counted })

@@ -1,6 +1,5 @@
 //! Tests of `CloudEvents` parsing, with the examples and protocol bindings of the specification.
 
-use baton_model::format::DataFormat;
 use baton_model::source::SourcePayload;
 use serde_json::json;
 
@@ -24,19 +23,19 @@ fn request(text: &str) -> SourcePayload {
 /// Maps a payload without relying on `subject`, which most examples lack.
 fn map(payload: &SourcePayload) -> Result<MappedPayload, PayloadError> {
     let lines = json!([{"customer": ["body.subject", "body.source"]}]);
-    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload, DataFormat::NEWEST)
+    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload)
 }
 
 #[test]
 fn default_mapping_uses_subject_as_customer_and_source_and_id_as_message_id() {
     let source = compile(json!({"format": "cloudevents"})).unwrap();
-    let mapped = source.map(&example!("spec-example.json"), DataFormat::NEWEST).unwrap();
+    let mapped = source.map(&example!("spec-example.json")).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//https://github.com/cloudevents/spec/pull A234-1234-1234"]);
     let draft = &mapped.drafts[0];
     assert_eq!(draft.lookups, [CustomerLookup::Id("123".parse().unwrap())]);
     assert_eq!(draft.event.name.as_str(), "com.github.pull_request.opened");
     assert_eq!(draft.event.timestamp, "2018-04-05T17:31:00Z".parse().ok());
-    let without_subject = source.map(&example!("structured-object.json"), DataFormat::NEWEST).unwrap();
+    let without_subject = source.map(&example!("structured-object.json")).unwrap();
     assert_eq!(reasons(&without_subject), ["events[0].customer: body.subject is missing"]);
 }
 

@@ -1,7 +1,6 @@
 //! Tests of how a source's event mappings turn payload bodies into events.
 
 use baton_model::event::EventKind;
-use baton_model::format::DataFormat;
 use baton_model::source::{SkippedItemKind, SourcePayload};
 use serde_json::{Value, json};
 
@@ -20,7 +19,7 @@ fn each_matching_mapping_produces_an_event_with_a_distinct_id() {
         [mapping_with(&json!({"when": "item.n > 1", "id": "item.n"})), mapping_with(&json!({"when": "item.n > 2"}))];
     let source = compile(json!({"each": "body.events", "events": lines})).unwrap();
     let body = json!({"events": [{"user": "a", "n": 1}, {"user": "a", "n": 2}, {"user": "a", "n": 3}, {"n": 2}, {}]});
-    let mapped = source.map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap();
+    let mapped = source.map(&payload(body.to_string(), &[])).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//2", "shop/0//3", "shop/1/2/p"]);
     assert_eq!(
         reasons(&mapped),
@@ -35,16 +34,15 @@ fn each_matching_mapping_produces_an_event_with_a_distinct_id() {
 }
 
 #[test]
-fn only_an_item_id_replaces_the_position_and_only_in_the_new_format() {
+fn only_an_item_id_replaces_the_position() {
     let body = payload(json!({"id": "b", "items": [{"user": "a", "id": "i"}]}).to_string(), &[]);
-    for (id, format, expected) in [
-        ("item.id", 8, ("shop/0//i", Some("shop/0/0/i"))),
-        ("item.id", 7, ("shop/0/0/i", Some("shop/0//i"))),
-        ("'item-' + body.id", 8, ("shop/0/0/item-b", None)),
-        ("item.missing", 8, ("shop/0/0/p", None)),
+    for (id, expected) in [
+        ("item.id", ("shop/0//i", Some("shop/0/0/i"))),
+        ("'item-' + body.id", ("shop/0/0/item-b", None)),
+        ("item.missing", ("shop/0/0/p", None)),
     ] {
         let source = compile(json!({"each": "body.items", "events": [mapping_with(&json!({"id": id}))]})).unwrap();
-        let event = source.map(&body, DataFormat(format)).unwrap().drafts.remove(0).event;
+        let event = source.map(&body).unwrap().drafts.remove(0).event;
         let former = event.former_message_id.map(|id| id.to_string());
         assert_eq!((event.message_id.as_str(), former.as_deref()), expected, "{id}");
     }
@@ -55,7 +53,7 @@ fn bytes_that_are_not_utf8_make_no_id() {
     let lookups = json!(["item.user", {"trait": "email", "is": "item.email"}, "'anybody'"]);
     let source = compile(json!({"events": [mapping_with(&json!({"customer": lookups, "id": "item.id"}))]})).unwrap();
     let form = [("content-type", "application/x-www-form-urlencoded")];
-    let map = |body: &str| source.map(&payload(body, &form), DataFormat::NEWEST).unwrap();
+    let map = |body: &str| source.map(&payload(body, &form)).unwrap();
     for body in ["user=Zo%EB", "email=zo%EB@example.org"] {
         assert!(reasons(&map(body))[0].ends_with("send it in UTF-8"), "{body}");
     }
@@ -72,7 +70,7 @@ fn nested_items_can_read_their_parents_and_the_record() {
     let changes = json!([{"id": "c0", "messages": []}, {"id": "c1", "messages": {"user": "a", "n": 7}}]);
     let body = json!({"entries": [{"id": "e0", "changes": changes}]}).to_string();
     let record = SourcePayload { key: Some("k".to_owned()), ..payload(body, &[("h", "x")]) };
-    let mapped = source.map(&record, DataFormat::NEWEST).unwrap();
+    let mapped = source.map(&record).unwrap();
     assert_eq!(source.later_item_json(&record, &mapped.drafts[0].position).unwrap(), r#"{"n":7,"user":"a"}"#);
     assert_eq!(message_ids(&mapped), ["shop/0/0.1.0/p"]);
     assert_eq!(properties(&mapped.drafts[0]), json!({"n": 7, "change": "c1", "entry": "e0", "key": "k", "h": "x"}));
@@ -130,9 +128,7 @@ fn times_are_read_as_senders_write_them() {
         (Value::Null, of_record),
     ] {
         let body = json!({"user": "a", "at": at}).to_string();
-        let mapped = source
-            .map(&SourcePayload { at: of_record.parse().ok(), ..payload(body, &[]) }, DataFormat::NEWEST)
-            .unwrap();
+        let mapped = source.map(&SourcePayload { at: of_record.parse().ok(), ..payload(body, &[]) }).unwrap();
         assert_eq!(mapped.drafts[0].event.timestamp, meant.parse().ok(), "{at}");
     }
 }
@@ -148,19 +144,13 @@ fn bodies_are_read_as_senders_write_them() {
         ("user=zo%C3%AB+b", &form, 1),
         ("{\"user\": \"zoë b\"}", &form, 1),
     ] {
-        let drafts = source.map(&payload(body, headers), DataFormat::NEWEST).unwrap().drafts;
+        let drafts = source.map(&payload(body, headers)).unwrap().drafts;
         let lookups: Vec<_> = drafts.into_iter().flat_map(|draft| draft.lookups).collect();
         assert_eq!(lookups, vec![CustomerLookup::Id("zoë b".parse().unwrap()); events], "{body}");
     }
-    assert_eq!(
-        source.map(&payload("", &[]), DataFormat::NEWEST).unwrap().unmapped[0].kind,
-        SkippedItemKind::Unmatched,
-        "a tombstone"
-    );
+    assert_eq!(source.map(&payload("", &[])).unwrap().unmapped[0].kind, SkippedItemKind::Unmatched, "a tombstone");
     for body in ["<xml/>".to_owned(), "{\"user\": ".to_owned(), "[".repeat(100_000)] {
-        assert!(
-            source.map(&payload(body, &[]), DataFormat::NEWEST).unwrap_err().0.starts_with("the body is not valid")
-        );
+        assert!(source.map(&payload(body, &[])).unwrap_err().0.starts_with("the body is not valid"));
     }
 }
 
@@ -169,11 +159,7 @@ fn memory_and_work_per_payload_are_bounded() {
     let map = |properties: Value, items: usize| {
         let source = compile(json!({"each": "body.all", "events": [mapping_with(&json!({"properties": properties}))]}));
         let body = json!({"all": vec![json!({"user": "a"}); items], "text": "x".repeat(20_000)});
-        source
-            .unwrap()
-            .map(&payload(body.to_string(), &[]), DataFormat::NEWEST)
-            .map(|mapped| mapped.drafts.len())
-            .map_err(|error| error.0)
+        source.unwrap().map(&payload(body.to_string(), &[])).map(|mapped| mapped.drafts.len()).map_err(|error| error.0)
     };
     assert_eq!(map(json!({}), 10_000), Ok(10_000));
     assert!(map(json!({}), 10_001).unwrap_err().contains("more than 10000 items"));
@@ -186,7 +172,7 @@ fn memory_and_work_per_payload_are_bounded() {
 fn an_event_that_is_too_large_is_set_aside_alone() {
     let source = compile(json!({"each": "body", "events": [mapping_with(&json!({"properties": "item"}))]})).unwrap();
     let body = json!([{"user": "a", "text": "x".repeat(40_000)}, {"user": "b"}]);
-    let mapped = source.map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap();
+    let mapped = source.map(&payload(body.to_string(), &[])).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0/1/p"]);
     assert!(reasons(&mapped)[0].starts_with("item 0: events[0].properties: the event is larger"));
 }

@@ -6,7 +6,6 @@
 
 use baton_customer::{CommandResponse, Customer, Decision, SectionSet, StateRows, TimerChange};
 use baton_governance::OutboxChange;
-use baton_model::format::DataFormat;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
@@ -17,16 +16,16 @@ use super::{
     marks, merges, outbox, profile, rules, segments, state, timers,
 };
 
-/// Returns the writes for `decision` in the data format `format`. `customer` is the state after the decision.
+/// Returns the writes for `decision`. `customer` is the state after the decision.
 ///
 /// The customer's later writes build on these, so the caller must either apply them or drop the customer from memory. A
 /// decision that must be repeated has no writes.
-pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: DataFormat) -> Vec<RowWrite> {
+pub fn decision_writes(customer: &mut Customer, decision: &Decision) -> Vec<RowWrite> {
     let mut writes = Vec::new();
     if matches!(decision.response, CommandResponse::EventsNeeded | CommandResponse::Unfinished) {
         return writes;
     }
-    write_state(customer, decision, format, &mut writes);
+    write_state(customer, decision, &mut writes);
     let id = customer.id();
     writes.extend(decision.history_removed.clone().map(|number| delete(key::input(id, number))));
     writes.extend(decision.records_removed.clone().map(|number| delete(key::decision(id, number))));
@@ -37,9 +36,8 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Dat
             .iter()
             .map(|retained| put(key::dedup_id(id, retained.number.0), encode_row(dedup_ids::VERSION, retained))),
     );
-    if format >= DataFormat::RENDER_INPUTS {
-        writes.extend(decision.sends_expired.iter().map(|send| super::render_inputs_write(id, *send, None)));
-    }
+
+    writes.extend(decision.sends_expired.iter().map(|send| super::render_inputs_write(id, *send, None)));
     for input in &decision.history {
         writes.push(put(key::input(id, input.number.0), encode_row(history::VERSION, input)));
     }
@@ -52,7 +50,7 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Dat
         }
         writes.extend(tombstone.is_needed().then(|| erasures::tombstone_write(tombstone)));
     } else {
-        writes.extend(decision::writes(id, &decision.records, format));
+        writes.extend(decision::write(id, &decision.records));
     }
     writes.extend(decision.requests.iter().map(merges::request_write));
     for membership in &decision.memberships {
@@ -74,28 +72,24 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Dat
     }
     for change in &decision.outbox {
         writes.push(match change {
-            OutboxChange::Release(send) => put(key::outbox(*send), outbox::write(customer, decision, *send, format)),
+            OutboxChange::Release(send) => put(key::outbox(*send), outbox::write(customer, decision, *send)),
             OutboxChange::Withdraw(send) => delete(key::outbox(*send)),
         });
     }
     writes
 }
 
-fn write_state(customer: &mut Customer, decision: &Decision, format: DataFormat, writes: &mut Vec<RowWrite>) {
-    let is_head_implied = newest_input_implies_head(customer, decision);
+fn write_state(customer: &mut Customer, decision: &Decision, writes: &mut Vec<RowWrite>) {
     let is_unchanged = match customer.state_rows {
-        // Keep using base rows whatever `format` is: an earlier leader may have known a newer format than this one.
         StateRows::Base { .. } => {
-            decision.sections.is_empty() || (decision.sections == SectionSet::HEAD && is_head_implied)
-        }
-        _ if format < DataFormat::BASE_ROWS => {
-            return legacy::write(customer, decision, is_head_implied, format, writes);
+            decision.sections.is_empty()
+                || (decision.sections == SectionSet::HEAD && newest_input_implies_head(customer, decision))
         }
         StateRows::None => decision.sections.is_empty(),
         StateRows::Legacy => false,
     };
     if !is_unchanged {
-        state::write(customer, decision, format.max(DataFormat::BASE_ROWS), writes);
+        state::write(customer, decision, writes);
     }
 }
 
@@ -111,13 +105,8 @@ fn newest_input_implies_head(customer: &Customer, decision: &Decision) -> bool {
             .is_some_and(|newest| head::after_input(head, newest.number, newest.at, newest.version) == head)
 }
 
-/// Encodes the `selected` sections in the data format `format`, and passes the number and bytes of each to `emit`.
-pub(super) fn encode_sections(
-    customer: &Customer,
-    selected: SectionSet,
-    format: DataFormat,
-    mut emit: impl FnMut(u8, Bytes),
-) {
+/// Encodes the `selected` sections, and passes the number and bytes of each to `emit`.
+pub(super) fn encode_sections(customer: &Customer, selected: SectionSet, mut emit: impl FnMut(u8, Bytes)) {
     let sections = customer.sections();
     let mut put_section = |section, number, value: &dyn Fn() -> Bytes| {
         if selected.contains(section) {
@@ -125,10 +114,10 @@ pub(super) fn encode_sections(
         }
     };
     put_section(SectionSet::HEAD, head::SECTION, &|| encode_row(head::VERSION, sections.head));
-    put_section(SectionSet::PROFILE, profile::SECTION, &|| profile::write(sections.profile, format));
-    put_section(SectionSet::SEGMENTS, segments::SECTION, &|| segments::write(sections.segments, format));
-    put_section(SectionSet::ENROLMENTS, enrolments::SECTION, &|| enrolments::write(sections.enrolments, format));
-    put_section(SectionSet::LEDGER, ledger::SECTION, &|| ledger::write(sections.ledger, format));
+    put_section(SectionSet::PROFILE, profile::SECTION, &|| profile::write(sections.profile));
+    put_section(SectionSet::SEGMENTS, segments::SECTION, &|| segments::write(sections.segments));
+    put_section(SectionSet::ENROLMENTS, enrolments::SECTION, &|| enrolments::write(sections.enrolments));
+    put_section(SectionSet::LEDGER, ledger::SECTION, &|| ledger::write(sections.ledger));
     put_section(SectionSet::MARKS, marks::SECTION, &|| encode_row(marks::VERSION, sections.marks));
     put_section(SectionSet::TIMERS, timers::SECTION, &|| encode_row(timers::VERSION, sections.timers));
     put_section(SectionSet::FAILURES, failures::SECTION, &|| encode_row(failures::VERSION, sections.failures));

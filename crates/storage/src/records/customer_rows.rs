@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use baton_customer::{Customer, CustomerHead, EventEntry, EventsOnDisk, SectionSet, StateRows};
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
@@ -67,7 +66,7 @@ impl CustomerRows {
                 SectionSet::RULES
             }
         };
-        encode_sections(customer, sections, DataFormat::NEWEST, |section, value| {
+        encode_sections(customer, sections, |section, value| {
             rows.put_row(CustomerPart::Section(section), &value);
         });
         for retained in customer.dedup_entries() {

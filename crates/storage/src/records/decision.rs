@@ -8,7 +8,6 @@ use baton_model::decision::{
     CheckRecord, DecisionCause, DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange,
 };
 use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use baton_ports::record_store::{KeyRange, Records, Row};
@@ -85,8 +84,7 @@ impl Layout for RuleExplanation {
 }
 
 /// Stored as a name and a value. If the operand was missing or had the wrong type, that reason is appended to the name,
-/// as in `customer.traits.amount (a text, not a number)`. Earlier releases read the suffix as part of the name, and
-/// never write one.
+/// as in `customer.traits.amount (a text, not a number)`. The layout has no field for it.
 impl Layout for RuleOperand {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { name, value, misfit } = self;
@@ -131,23 +129,17 @@ pub(super) fn read(row: &Row) -> Result<Vec<DecisionRecord>, ReadRowError> {
     decoded.map_err(|cause| ReadRowError::row("decision", &row.key, cause))
 }
 
-/// Returns the writes that store a decision's records in the data format `format`.
-pub(super) fn writes(
-    customer: &CustomerId,
-    records: &[DecisionRecord],
-    format: DataFormat,
-) -> impl Iterator<Item = RowWrite> {
-    let per_row = if format >= DataFormat::BASE_ROWS { records.len().max(1) } else { 1 };
-    records.chunks(per_row).map(|records| {
-        let value = match records {
-            [record] => layout::encode_row(VERSION, record),
-            _ => layout::encode_row_with(VERSION_SEVERAL, |out| {
-                (records.len() as u64).put(out);
-                for record in records {
-                    record.put(out);
-                }
-            }),
-        };
-        RowWrite { key: key::decision(customer, records[records.len() - 1].number), value: Some(value) }
-    })
+/// Returns the row that stores a decision's records, if it has any.
+pub(super) fn write(customer: &CustomerId, records: &[DecisionRecord]) -> Option<RowWrite> {
+    let key = key::decision(customer, records.last()?.number);
+    let value = match records {
+        [record] => layout::encode_row(VERSION, record),
+        _ => layout::encode_row_with(VERSION_SEVERAL, |out| {
+            (records.len() as u64).put(out);
+            for record in records {
+                record.put(out);
+            }
+        }),
+    };
+    Some(RowWrite { key, value: Some(value) })
 }

@@ -5,7 +5,7 @@
 //! experiment. The oldest layout version that can represent the data is written:
 //!
 //! * Version 2 adds how far schedules have enrolled the customer, and whether rules have changes left to process.
-//! * Version 3 adds experiments.
+//! * Version 3 adds experiments. It is only read.
 //! * Version 4 changes the layout of experiments, and adds the contexts of open goals and the customer's state for
 //!   statistics.
 //! * Version 5 adds experiment participants, trials absorbed in merges, and the remaining fields of open goals.
@@ -17,7 +17,6 @@ use baton_customer::{
     RunCounts, RunKey, StepDeparture, StepPosition, WaitState,
 };
 use baton_model::encoding::{put_text, put_u64};
-use baton_model::format::DataFormat;
 use baton_model::small_map::SmallMap;
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -35,9 +34,9 @@ pub(crate) const SECTION: u8 = 4;
 /// The newest layout version.
 pub(crate) const VERSION: u8 = 7;
 
-/// Encodes the section in a layout that the data format `format` allows.
-pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
-    if format >= DataFormat::ORDER_KEYS && needs_version_7(enrolments) {
+/// Encodes the section in the oldest layout that fits, other than version 3.
+pub(crate) fn write(enrolments: &Enrolments) -> Bytes {
+    if needs_version_7(enrolments) {
         return encode_row_with(VERSION, |out| {
             put_version_5(enrolments, out);
             enrolments.conversation.as_deref().cloned().put(out);
@@ -50,24 +49,15 @@ pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
             conversation.put(out);
         });
     }
-    if format >= DataFormat::REVENUE && needs_version_5(enrolments) {
+    if needs_version_5(enrolments) {
         return encode_row_with(5, |out| put_version_5(enrolments, out));
     }
     let has_experiments = enrolments.experiments != ExperimentState::default();
     let has_contexts = enrolments.open_goals.iter().any(|goal| goal.context.is_some());
-    if format >= DataFormat::TRIALS
-        && (has_experiments || has_contexts || enrolments.analytics != AnalyticsState::default())
-    {
+    if has_experiments || has_contexts || enrolments.analytics != AnalyticsState::default() {
         return encode_row(4, enrolments);
     }
-    if has_experiments && format >= DataFormat::STATISTICS {
-        return encode_row_with(3, |out| {
-            put_version_2(enrolments, out);
-            ExperimentsV3::from(&enrolments.experiments).put(out);
-        });
-    }
-    let needs_version_2 = !enrolments.served.is_empty() || enrolments.has_stale_rules;
-    if needs_version_2 && format >= DataFormat::SERVED_SCHEDULES {
+    if !enrolments.served.is_empty() || enrolments.has_stale_rules {
         return encode_row_with(2, |out| put_version_2(enrolments, out));
     }
     encode_row_with(1, |out| put_version_1(enrolments, out))

@@ -7,7 +7,6 @@
 use std::ops::Range;
 
 use baton_customer::{Customer, CustomerHead, Decision, EventsOnDisk, SectionSet};
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
@@ -37,7 +36,7 @@ pub(super) fn write(
     let id = customer.id();
     let first = customer.sections().head.first_input.0;
     let end = paged_below(moved.end);
-    let entries = |inputs| event_pages::write(customer.event_entries(inputs), DataFormat::BASE_ROWS);
+    let entries = |inputs| event_pages::write(customer.event_entries(inputs));
     let page_row =
         |page| put(key::index_page(id, page), entries(page * PAGE_INPUTS..end.min((page + 1) * PAGE_INPUTS)));
 

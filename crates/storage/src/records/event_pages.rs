@@ -5,7 +5,6 @@
 //! several times faster.
 
 use baton_customer::{EventContent, EventEntry, EventsOnDisk};
-use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -15,12 +14,12 @@ use super::layout::{MalformedDataError, decode_row, decode_row_with, encode_row,
 const FIRST_VERSION: u8 = 1;
 const VERSION: u8 = 2;
 
-/// Encodes a page of `events` in a layout that the data format `format` allows.
-pub(crate) fn write(events: impl Iterator<Item = EventEntry>, format: DataFormat) -> Bytes {
+/// Encodes a page of `events`.
+pub(crate) fn write(events: impl Iterator<Item = EventEntry>) -> Bytes {
     let mut events = events.peekable();
     // An empty page is shorter in version 1.
-    if format < DataFormat::RULE_STATE || events.peek().is_none() {
-        return encode_row(FIRST_VERSION, &EventPage { events: events.map(EventPageEntry::from).collect() });
+    if events.peek().is_none() {
+        return encode_row(FIRST_VERSION, &EventPage { events: Vec::new() });
     }
     let mut page = EventsOnDisk::default();
     page.extend(events);
@@ -58,13 +57,6 @@ pub(crate) struct EventPageEntry {
 
 layout_struct!(EventPage { events });
 layout_struct!(EventPageEntry { number, message_id_hash, received_at, fields_weight, is_visible_to_rules });
-
-impl From<EventEntry> for EventPageEntry {
-    fn from(event: EventEntry) -> Self {
-        let EventEntry { number, message_id_hash, received_at, fields_weight, is_visible_to_rules, event: _ } = event;
-        Self { number, message_id_hash, received_at, fields_weight: fields_weight as u64, is_visible_to_rules }
-    }
-}
 
 impl From<EventPageEntry> for EventEntry {
     fn from(event: EventPageEntry) -> Self {

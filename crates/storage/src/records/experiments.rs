@@ -119,32 +119,6 @@ layout_struct!(TrialV3 { version, held_out, goal });
 layout_enum!(TrialGoal { 1 => Watched { until, key, context }, 2 => Reached, 3 => Missed });
 layout_struct!(AssignmentV3 { enrolment, journey, version, variant, at, is_first, reached });
 
-impl From<&ExperimentState> for ExperimentsV3 {
-    fn from(ExperimentState { holdouts, assignments, .. }: &ExperimentState) -> Self {
-        let trial = |((journey, _), HoldoutSide { held_out, trial }): (&(JourneyId, String), &HoldoutSide)| {
-            let goal = match trial.watch.clone() {
-                _ if trial.converted => TrialGoal::Reached,
-                ConversionWatch::Goal { until, key, context } => TrialGoal::Watched { until, key, context },
-                ConversionWatch::Enrolment | ConversionWatch::Closed => TrialGoal::Missed,
-            };
-            (journey.clone(), TrialV3 { version: trial.version, held_out: *held_out, goal })
-        };
-        let assignment = |EnrolmentVariant { enrolment, journey, variant, at, trial }| AssignmentV3 {
-            enrolment,
-            journey,
-            version: trial.as_ref().map_or(DefinitionsVersion(0), |trial| trial.version),
-            variant,
-            at,
-            is_first: trial.is_some(),
-            reached: trial.is_some_and(|trial| trial.converted),
-        };
-        Self {
-            trials: holdouts.iter().map(trial).collect(),
-            assignments: assignments.iter().cloned().map(assignment).collect(),
-        }
-    }
-}
-
 impl From<ExperimentsV3> for ExperimentState {
     fn from(ExperimentsV3 { trials, assignments }: ExperimentsV3) -> Self {
         let trial = |version, converted, watch| UnitTrial { converted, ..UnitTrial::new(version, watch) };

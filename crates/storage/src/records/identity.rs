@@ -6,7 +6,6 @@
 use baton_customer::{
     AliasSeal, CustomerIdentity, MergeBatch, MergeCause, MergeClaim, MergeHandover, MergeStep, RefusedMerge,
 };
-use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
@@ -63,8 +62,7 @@ impl Layout for MergeHandover {
         if is_version_5 {
             out.push(WITH_VERSION_5);
         }
-        for row in [profile::write(&self.profile, DataFormat::NEWEST), ledger::write(&self.ledger, DataFormat::NEWEST)]
-        {
+        for row in [profile::write(&self.profile), ledger::write(&self.ledger)] {
             (row.len() as u64).put(out);
             out.extend_from_slice(&row);
         }

@@ -4,7 +4,7 @@
 //! Every new send re-encodes the whole section, so finished sends are stored compactly. The layout versions are:
 //!
 //! * Version 1 takes 115 bytes per finished send.
-//! * Version 2 takes about 45 bytes. Versions 1 and 2 are written only for older data formats.
+//! * Version 2 takes about 45 bytes. Versions 1 and 2 are only read.
 //! * Version 3 adds the address hash of each send. Most customers use this version.
 //! * Version 4 adds the details of requested resends, which few customers have.
 //! * Version 5 adds the data of format 7: reports about pending sends, the catalog items of sends, and the inbox.
@@ -17,7 +17,6 @@ use std::sync::Arc;
 
 use baton_governance::{Cooldown, DetachedSend, EnrolmentData, SendContents, SendLedger};
 use baton_model::address::AddressHash;
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::inbox::InboxPosition;
 use baton_model::send::{AttemptDeferral, MessageEngagement, OutboundMessage, SendAttributes, SendState, SparseBox};
@@ -37,12 +36,10 @@ pub(crate) const SECTION: u8 = 5;
 /// The layout version that the ledger's `Layout` implementation uses.
 pub(crate) const VERSION: u8 = 4;
 
-/// Encodes the section, in a layout chosen by its content and the data format `format`.
-pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
+/// Encodes the section, in a layout chosen by its content.
+pub(crate) fn write(ledger: &SendLedger) -> Bytes {
     let reports = early_reports(ledger);
-    // No send is counted as unknown before all nodes read version 6.
     let has_unknown = !ledger.unknown().is_empty();
-    // Likewise, no open is attributed to a machine before all nodes read version 8.
     let machine_opens = ledger.sends().machine_opens();
     if has_unknown || !machine_opens.is_empty() || !reports.is_empty() || !ledger.contents().is_empty() {
         let SendContents { items, inbox, positions } = ledger.contents();
@@ -70,20 +67,9 @@ pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
         });
     }
     if !ledger.detached().is_empty() {
-        // No format check is needed: resends exist only once all nodes can read them.
         return encode_row(VERSION, ledger);
     }
-    if format >= DataFormat::SEND_ADDRESSES {
-        return encode_row_with(3, |out| put_version_3(ledger, out));
-    }
-    if format >= DataFormat::ENCODED_SENDS {
-        let mut out = vec![2];
-        put_version_2(ledger, &ledger.sends().ended().without_addresses(), &mut out);
-        return out.into();
-    }
-    let mut sends: Vec<OutboundMessage> = ledger.sends().iter().collect();
-    sends.sort_unstable_by_key(|send| send.id);
-    encode_row(1, &LedgerV1 { sends, cooldowns: ledger.cooldowns().clone() })
+    encode_row_with(3, |out| put_version_3(ledger, out))
 }
 
 /// Decodes the section from any layout version.
@@ -163,7 +149,7 @@ layout_struct!(EnrolmentData { event, context });
 
 /// Encodes version 2, followed by the address hashes of pending sends. Finished sends store their own.
 fn put_version_3(ledger: &SendLedger, out: &mut Vec<u8>) {
-    put_version_2(ledger, ledger.sends().ended(), out);
+    put_version_2(ledger, out);
     let addresses: Vec<_> = ledger.pending().filter_map(|send| Some((send.id, send.went_to?))).collect();
     addresses.put(out);
 }
@@ -179,11 +165,11 @@ fn take_version_3(input: &mut ByteReader<'_>) -> Result<SendLedger, MalformedDat
 
 /// Encodes the pending sends, the *kinds* (sets of attributes, such as journey, step and channel) that finished sends
 /// share, the length and bytes of the finished sends, and the cool-downs.
-fn put_version_2(ledger: &SendLedger, ended: &EndedSends, out: &mut Vec<u8>) {
+fn put_version_2(ledger: &SendLedger, out: &mut Vec<u8>) {
     let pending = ledger.pending();
     (pending.len() as u64).put(out);
     pending.for_each(|send| send.put(out));
-    let (kinds, ended) = ended.parts();
+    let (kinds, ended) = ledger.sends().ended().parts();
     (kinds.len() as u64).put(out);
     for kind in kinds {
         kind.put(out);

@@ -2,21 +2,18 @@
 //! the current layout. A customer uses this layout until they have a *base* row, which holds all sections.
 //!
 //! Keys: kind 0x10, the customer and 0x00, followed by a section number, or by 0x7f and a page number of the event
-//! index. A page is written once, together with the last input (history row) that it covers. The single row of kind
+//! index. A page was written once, together with the last input (history row) that it covers. The single row of kind
 //! 0x68 marks a shard as fully converted.
 
 use std::ops::Range;
 
-use baton_customer::{Customer, Decision, SectionSet, StateRows};
-use baton_model::format::DataFormat;
+use baton_customer::{Customer, Decision, SectionSet};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::customer::delete;
-use super::customer::encode_sections;
-use super::customer::put;
+use super::customer::{delete, put};
 use super::key::{self, CustomerPart, RowKind};
 use super::layout::MalformedDataError;
 use super::loading::CustomerLoader;
@@ -53,31 +50,6 @@ pub(super) fn section_key(id: &CustomerId, section: u8) -> Bytes {
 
 pub(super) fn page_key(id: &CustomerId, page: u64) -> Bytes {
     key::numbered(id, key::EVENT_PAGES, page)
-}
-
-/// Adds the rows of the sections and pages that a decision changes.
-pub(super) fn write(
-    customer: &mut Customer,
-    decision: &Decision,
-    is_head_implied: bool,
-    format: DataFormat,
-    writes: &mut Vec<RowWrite>,
-) {
-    let id = customer.id();
-    let first = decision.history.first().map_or(0, |input| input.number.0);
-    let completed = pages_ending_in(first..decision.history.last().map_or(0, |input| input.number.0 + 1));
-    let implied = if is_head_implied && completed.is_empty() { SectionSet::HEAD } else { SectionSet::default() };
-    encode_sections(customer, decision.sections.without(implied), format, |section, value| {
-        writes.push(put(section_key(id, section), value));
-    });
-    for page in completed {
-        let events = customer.event_entries(page * PAGE_INPUTS..(page + 1) * PAGE_INPUTS);
-        writes.push(put(page_key(id, page), event_pages::write(events, format)));
-    }
-    writes.extend(pages_ending_in(decision.history_removed.clone()).map(|page| delete(page_key(id, page))));
-    if !decision.sections.is_empty() {
-        customer.state_rows = StateRows::Legacy;
-    }
 }
 
 fn pages_ending_in(inputs: Range<u64>) -> Range<u64> {

@@ -1,7 +1,7 @@
 //! A shard's outbox: one row for each message (*send*) that is released for delivery and not yet finished.
 //!
 //! Key: kind 0x21 and the send's id. Layout version 2 stores the customer, and the channel and category that select the
-//! delivery queue. Version 1 stores only the customer, and is written for older data formats. Version 3 has the fields
+//! delivery queue. Version 1 stores only the customer, and names no queue. Version 3 has the fields
 //! of version 2, and marks an email with attachments.
 //!
 //! The queue is not in the key, so a send has the same key in every format, and can be removed by its id alone.
@@ -9,7 +9,6 @@
 use std::collections::BTreeMap;
 
 use baton_customer::{Customer, Decision};
-use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::queue::{QueueId, QueueSet};
 use baton_model::send::Category;
@@ -66,22 +65,20 @@ pub fn is_released(records: &dyn Records, send: SendId) -> Result<bool, ReadRowE
     Ok(records.get(&key::outbox(send))?.is_some())
 }
 
-/// Returns the queue that a send's row specifies in the data format `format`.
-pub fn queue_of(customer: &Customer, decision: &Decision, send: SendId, format: DataFormat) -> QueueId {
+/// Returns the queue that a send's row  specifies.
+pub fn queue_of(customer: &Customer, decision: &Decision, send: SendId) -> QueueId {
     match customer.sections().ledger.get(send) {
-        Some(send) if format >= DataFormat::ATTACHMENT_QUEUES && decision.with_attachments.contains(&send.id) => {
+        Some(send) if decision.with_attachments.contains(&send.id) => {
             QueueId::Attachments(send.kind.category, send.kind.channel.clone())
         }
-        Some(send) if format >= DataFormat::OUTBOX_QUEUES => {
-            QueueId::Named(send.kind.category, send.kind.channel.clone())
-        }
-        _ => QueueId::Unnamed,
+        Some(send) => QueueId::Named(send.kind.category, send.kind.channel.clone()),
+        None => QueueId::Unnamed,
     }
 }
 
-/// Encodes the value of a send's row in the data format `format`.
-pub(super) fn write(customer: &Customer, decision: &Decision, send: SendId, format: DataFormat) -> Bytes {
-    match queue_of(customer, decision, send, format) {
+/// Encodes the value of a send's row.
+pub(super) fn write(customer: &Customer, decision: &Decision, send: SendId) -> Bytes {
+    match queue_of(customer, decision, send) {
         QueueId::Unnamed => encode_row(1, customer.id()),
         QueueId::Attachments(category, channel) => {
             encode_row(VERSION_ATTACHMENTS, &OutboxRow { customer: customer.id().clone(), channel, category })

@@ -1,6 +1,6 @@
 //! The profile section (number 2) of a customer's state: traits, devices, consents and subscriptions.
 //!
-//! * Layout version 1 is written only for older data formats.
+//! * Layout version 1 is only read.
 //! * Version 2 adds when each trait was set, closed tickets, and `barred`: blocked addresses that the customer no
 //!   longer uses. Blocks on current addresses are in `suppressed`.
 //! * Version 3 adds which values came from *unsigned* events (sent by a browser without the site's signature, and so
@@ -12,7 +12,6 @@
 //!
 //! Versions 3 to 5 are written only for profiles that need them.
 
-use baton_model::format::DataFormat;
 use baton_model::identity::IdentityStatus;
 use baton_model::permission::StatementBasis;
 use baton_model::profile::{
@@ -40,10 +39,10 @@ const VERSION_4: u8 = 4;
 /// The layout of a profile whose identity status is known.
 const VERSION_5: u8 = 5;
 
-/// Encodes the section in a layout that the data format `format` allows.
-pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
-    let rest = write_without_identity(profile, format);
-    if format < DataFormat::SUBSCRIBERS || profile.identity == IdentityStatus::Unknown {
+/// Encodes the section in the oldest layout from version 2 on that fits.
+pub(crate) fn write(profile: &Profile) -> Bytes {
+    let rest = write_without_identity(profile);
+    if profile.identity == IdentityStatus::Unknown {
         return rest;
     }
     encode_row_with(VERSION_5, |out| {
@@ -52,12 +51,11 @@ pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
     })
 }
 
-fn write_without_identity(profile: &Profile, format: DataFormat) -> Bytes {
+/// Encodes the section, and leaves the identity status out.
+pub(super) fn write_without_identity(profile: &Profile) -> Bytes {
     let has_explicit_authorities = profile.consents.values().any(has_explicit_authority)
         || profile.subscriptions.values().any(has_explicit_authority);
-    if format >= DataFormat::PERSONAL_OPT_OUTS
-        && (has_explicit_authorities || profile.guest.is_some() || !profile.former_addresses.is_empty())
-    {
+    if has_explicit_authorities || profile.guest.is_some() || !profile.former_addresses.is_empty() {
         return encode_row_with(VERSION_4, |out| {
             put_version_3(profile, out);
             profile.consents.values().for_each(|stated| stated.authority.put(out));
@@ -66,16 +64,10 @@ fn write_without_identity(profile: &Profile, format: DataFormat) -> Bytes {
             profile.guest.as_deref().cloned().put(out);
         });
     }
-    if format >= DataFormat::UNSIGNED_VALUES && !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty())
-    {
+    if !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty()) {
         return encode_row_with(VERSION_3, |out| put_version_3(profile, out));
     }
-    if format >= DataFormat::STATED_TIMES {
-        return encode_row(VERSION, profile);
-    }
-    let mut out = vec![1];
-    put_version_1(profile, &mut out);
-    out.into()
+    encode_row(VERSION, profile)
 }
 
 /// Decodes the section from any layout version.

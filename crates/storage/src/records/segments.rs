@@ -1,11 +1,10 @@
 //! The segments section of a customer's state: their memberships, and when the passing of time can next change (*flip*)
 //! them.
 //!
-//! Section 3, layout version 1. From data format 8, version 2 is written if a segment is *undecided*, because its rule
+//! Section 3, layout version 1. Version 2 is written if a segment is *undecided*, because its rule
 //! could not be evaluated.
 
 use baton_customer::SegmentMemberships;
-use baton_model::format::DataFormat;
 use bytes::Bytes;
 
 use super::layout::{Layout, MalformedDataError, decode_row, encode_row, encode_row_with, layout_struct};
@@ -18,8 +17,8 @@ const VERSION: u8 = 2;
 
 layout_struct!(SegmentMemberships { members, flips, undecided });
 
-pub(crate) fn write(segments: &SegmentMemberships, format: DataFormat) -> Bytes {
-    if format >= DataFormat::RULE_STATE && !segments.undecided.is_empty() {
+pub(crate) fn write(segments: &SegmentMemberships) -> Bytes {
+    if !segments.undecided.is_empty() {
         return encode_row(VERSION, segments);
     }
     encode_row_with(FIRST_VERSION, |out| {

@@ -11,7 +11,6 @@ mod record;
 
 use std::collections::BTreeMap;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_model::suppression::{
     CanonicalAddress, ImportId, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope,
@@ -239,10 +238,7 @@ pub fn token_owners(
 /// Returns the write of a record that has a readable address but no entries, and so suppresses nothing.
 pub fn address_only_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
     let record = SuppressionRecord { address: Some(address), ..SuppressionRecord::default() };
-    RowWrite {
-        key: key_of(RowKind::Suppression, &[key]),
-        value: Some(record::write(&record, DataFormat::SUPPRESSION_LIST)),
-    }
+    RowWrite { key: key_of(RowKind::Suppression, &[key]), value: Some(record::write(&record)) }
 }
 
 /// Returns the write that deletes a token's owner.
@@ -267,9 +263,8 @@ pub fn apply(
     records: &dyn Records,
     changes: Vec<SuppressionChange>,
     now: Timestamp,
-    format: DataFormat,
 ) -> Result<(Vec<RowWrite>, Vec<SuppressionEffect>), ReadRowError> {
-    let mut rows = Overlay { records, format, written: BTreeMap::new() };
+    let mut rows = Overlay { records, written: BTreeMap::new() };
     let effects = changes.into_iter().map(|change| rows.apply_change(change, now)).collect::<Result<_, _>>()?;
     Ok((rows.written.into_iter().map(|(key, value)| RowWrite { key, value }).collect(), effects))
 }
@@ -297,7 +292,7 @@ pub fn decode_effects(bytes: &[u8]) -> Result<Vec<SuppressionEffect>, MalformedD
 /// A view of the stored rows that includes the writes of earlier changes in the same batch.
 struct Overlay<'r> {
     records: &'r dyn Records,
-    format: DataFormat,
+
     written: BTreeMap<Bytes, Option<Bytes>>,
 }
 
@@ -382,7 +377,7 @@ impl Overlay<'_> {
         let mut record = before.clone();
         let result = change(&mut record);
         if record != before {
-            self.written.insert(key, Some(record::write(&record, self.format)));
+            self.written.insert(key, Some(record::write(&record)));
         }
         Ok((result, before.entries.is_empty() && !record.entries.is_empty()))
     }

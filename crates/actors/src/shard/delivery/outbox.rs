@@ -232,7 +232,7 @@ impl Outbox {
                 *sends += 1;
                 *since = retry.since.min(*since);
             }
-            // The shared queue of older data formats has no category.
+            // The shared queue of rows in layout version 1 has no category.
             let category = if let QueueId::Named(category, _) | QueueId::Attachments(category, _) = id {
                 *category
             } else {

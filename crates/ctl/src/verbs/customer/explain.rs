@@ -62,11 +62,8 @@ impl CustomerExplainArgs {
             text if text.is_empty() => "no decisions were found".to_owned(),
             text => text,
         };
-        let note = if explained.begins_late {
-            display::TRUNCATED_HISTORY_NOTE.to_owned()
-        } else {
-            staleness::note(explained.staleness.as_ref())
-        };
+        let note = display::replay_notes(explained.begins_late, explained.approximate)
+            + &staleness::note(explained.staleness.as_ref());
         Ok(CommandOutput::new(json::from_pb(&explained), text + &note))
     }
 }

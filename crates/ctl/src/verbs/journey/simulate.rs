@@ -10,7 +10,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::display::{TRUNCATED_HISTORY_NOTE, format_time};
+use crate::display::{format_time, replay_notes};
 use crate::verbs::documents::DocumentSources;
 use crate::verbs::paging::{PAGE_SIZE, Pages};
 use crate::{CliError, ClusterConnection, CommandOutput};
@@ -66,7 +66,10 @@ impl JourneySimulateArgs {
         let Some(against) = against else {
             let lines: Vec<String> = new.decisions.iter().map(line).collect();
             let value = json!({"decisions": new.decisions.iter().map(json::from_pb).collect::<Vec<_>>()});
-            return Ok(CommandOutput::new(value, format_lines(&lines, "no decisions", new.begins_late)));
+            return Ok(CommandOutput::new(
+                value,
+                format_lines(&lines, "no decisions") + &replay_notes(new.begins_late, false),
+            ));
         };
         let other = match against {
             Baseline::Recorded => pb::SimulateRequest { as_decided: true, ..request },
@@ -77,8 +80,9 @@ impl JourneySimulateArgs {
         let added = subtract_decisions(&new.decisions, &old.decisions);
         let lines = differences(&removed, &added);
         let list = |records: &[pb::DecisionRecord]| records.iter().map(json::from_pb).collect::<Vec<_>>();
-        let value = json!({"only_before": list(&removed), "only_now": list(&added)});
-        Ok(CommandOutput::new(value, format_lines(&lines, "every decision is the same", new.begins_late)))
+        let value = json!({"only_before": list(&removed), "only_now": list(&added), "approximate": old.approximate});
+        let notes = replay_notes(new.begins_late, old.approximate);
+        Ok(CommandOutput::new(value, format_lines(&lines, "every decision is the same") + &notes))
     }
 }
 
@@ -112,9 +116,8 @@ fn line(record: &pb::DecisionRecord) -> String {
     format!("{}  {}", format_time(record.at), record.summary)
 }
 
-fn format_lines(lines: &[String], if_empty: &str, begins_late: bool) -> String {
-    let text = if lines.is_empty() { if_empty.to_owned() } else { lines.join("\n") };
-    text + if begins_late { TRUNCATED_HISTORY_NOTE } else { "" }
+fn format_lines(lines: &[String], if_empty: &str) -> String {
+    if lines.is_empty() { if_empty.to_owned() } else { lines.join("\n") }
 }
 
 /// Fetches all pages of a simulation's decisions.
@@ -128,6 +131,7 @@ async fn decisions(
     while let Some(page) = pages.try_next().await? {
         all.decisions.extend(page.decisions);
         all.begins_late = page.begins_late;
+        all.approximate = page.approximate;
     }
     Ok(all)
 }

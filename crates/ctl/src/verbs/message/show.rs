@@ -31,7 +31,10 @@ impl ShowMessageArgs {
         let content = connection.client().ask_about(&about, request, call).await?;
         let value = json::from_pb(&content);
         let data = value.get("data").map(ToString::to_string).unwrap_or_default();
-        Ok(CommandOutput::new(value, text(&content, &data, html)))
+        Ok(CommandOutput::new(
+            value,
+            text(&content, &data, html) + &crate::display::replay_notes(false, content.approximate),
+        ))
     }
 }
 

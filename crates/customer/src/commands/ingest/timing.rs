@@ -1,7 +1,6 @@
 //! Determines when an event occurred, correcting its timestamp for the sender's clock skew.
 
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_model::reason::ReasonCode;
 use baton_model::time::{saturating_add, to_millis};
@@ -51,7 +50,7 @@ pub(crate) fn resolve_timing(
     let historical = event.historical || at.duration_since(occurred_at) > settings.trigger_max_age;
     let arrival = if corrected > at {
         EventArrival::FromTheFuture
-    } else if historical && !event.historical && settings.format >= DataFormat::INPUT_FORMATS {
+    } else if historical && !event.historical {
         EventArrival::Late
     } else {
         EventArrival::Normal

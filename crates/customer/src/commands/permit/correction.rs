@@ -8,16 +8,16 @@ use baton_model::send::{OutboundMessage, SendAttributes};
 
 use crate::turn::Turn;
 
+/// A message that was sent below this format kept its template, which matters when its content is found by a replay.
+const FIRST_FORMAT_WITH_CORRECTIONS: DataFormat = DataFormat(9);
+
 /// Moves a pending send to the current version. Returns `None` if it stays unchanged. A message that a provider may
 /// have accepted keeps its text, because a repeat must be the same message. So does a resend.
 pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let ledger = &turn.state.ledger;
     let current = &turn.current;
     let send = ledger.pending().find(|send| send.id == id && send.kind.version < current.version)?;
-    if turn.environment.settings.format < DataFormat::CAMPAIGNS
-        || ledger.may_have_been_sent(send)
-        || ledger.is_resend(id)
-    {
+    if !turn.supports(FIRST_FORMAT_WITH_CORRECTIONS) || ledger.may_have_been_sent(send) || ledger.is_resend(id) {
         return None;
     }
     let earlier = turn.environment.library.version(send.kind.version)?;

@@ -229,7 +229,7 @@ pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger:
 fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, CounterKind)> {
     let not_sent = |at, reason: &str| Some((at, CounterKind::NotSent(reason.to_owned())));
     let end = match &send.state {
-        // Earlier data formats counted a send with an unknown outcome as accepted. Newer ones list it in
+        // Below format 8, a send with an unknown outcome was counted as accepted. Later sends are listed in
         // `ledger.unknown()`, which takes precedence below.
         SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => {
             Some((*at, CounterKind::Message(MessageStatus::Accepted)))

@@ -282,23 +282,6 @@ fn a_membership_has_a_value_although_another_segment_has_none() {
 }
 
 #[test]
-fn a_guard_does_not_trust_a_stale_membership_under_an_earlier_format() {
-    let mut fixture = Fixture::with_base(&format!(
-        "---\n{{kind: Segment, id: s, rule: {EXPENSIVE_RULE}}}\n---\n{{kind: Journey, id: j, category: service, entry: {{event: Go}}, \
-         steps: [{{id: t, message: {{channel: app, template: note, guard: {{not: {{segment: s}}}}}}}}]}}"
-    ));
-    fixture.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
-    let [OutboxChange::Release(send)] = fixture.apply(track_event("go", "Go", [])).outbox[..] else {
-        panic!("expected one send")
-    };
-    fixture.apply(huge_event("huge", "Huge"));
-    // The earlier data format does not store which segments have no value. Simulate a reload from disk.
-    Arc::make_mut(&mut fixture.customer.state.segments).undecided.clear();
-    let response = fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) }).response;
-    assert!(matches!(response, CommandResponse::Permit(PermitResponse::Refused(_))), "{response:?}");
-}
-
-#[test]
 fn a_track_that_is_too_expensive_to_build_is_not_retried() {
     let mut fixture = Fixture::with_base("");
     for number in 0..100 {

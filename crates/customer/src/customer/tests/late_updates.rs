@@ -52,17 +52,6 @@ fn traits_without_a_timestamp_date_from_the_last_stored_decision() {
     assert_eq!(plan(&fixture), Some("pro"));
 }
 
-#[test]
-fn an_older_data_format_does_not_rewrite_the_profile_to_add_timestamps() {
-    let mut fixture = Fixture::new();
-    restore_with_untimed_trait(&mut fixture);
-    fixture.settings.format = DataFormat::ENCODED_SENDS;
-    let first = fixture.apply(CustomerCommand::Ingest(Box::new(event("m2", EventKind::Track, "Seen"))));
-    assert!(!first.sections.contains(SectionSet::PROFILE));
-    fixture.apply(identify("m3", fixture.now - SignedDuration::from_secs(1), traits("plan", "trial")));
-    assert_eq!(plan(&fixture), Some("free"));
-}
-
 /// Returns a command that ingests an event with the timestamp `at` and the time zone `zone` in its context.
 fn event_in_zone(id: &str, at: Timestamp, zone: &str) -> CustomerCommand {
     let context = properties([("timezone", zone.into())]);

@@ -6,13 +6,12 @@
 
 use baton_governance::EnrolmentData;
 use baton_model::decision::SendStatusChange;
-use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::MessageStatus;
 use baton_stats::CounterKind;
 
 use super::*;
-use crate::replay::{RecordedHistory, ReplayDocuments, recover_enrolment_data, replay};
+use crate::replay::{RecordedHistory, ReplayDocuments, ReplayedPermit, recover_enrolment_data, replay, replay_permit};
 use crate::{DeliveryPermit, HistoryInput, HistoryRow, PermitResponse};
 
 const DOCUMENTS: &str = "kind: Channel
@@ -195,7 +194,7 @@ fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
     );
     assert_nothing_written(&refused);
 
-    // Add the history row that an earlier release would have written for this report.
+    // A stored history can contain such a report.
     let number = recording.inner.customer.sections().head.next_input;
     let input = HistoryInput::Report { send: send.id, status, reported_at: at, detail: String::new() };
     recording.inputs.push(HistoryRow { number, at, version: DefinitionsVersion(2), format: None, input });
@@ -235,38 +234,33 @@ fn a_simulation_ignores_the_recorded_delivery_of_a_message_that_it_blocks() {
 }
 
 #[test]
-fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_first() {
-    // The counts are `[accepted, unknown]`. The older data format counted an unknown outcome as accepted.
-    for (format, at_first) in [(DataFormat::STATISTICS, [1, 0]), (DataFormat::UNKNOWN_COUNTED, [0, 1])] {
+fn an_unknown_message_that_is_delivered_counts_once_even_if_it_was_first_counted_as_accepted() {
+    // The counts are the changes of `[accepted, unknown]`.
+    for is_listed_as_unknown in [true, false] {
         let mut recording = RecordingFixture::new();
         recording
             .inner
             .library
             .insert(Arc::new(publish(&DOCUMENTS.replace("webhook", "webhook\nat_most_once: true"), 3)));
-        recording.inner.settings.format = format;
         recording.track("o", "Order Completed", [("total", 1.into())]);
         let send = recording.track("p", "Packed", [("parcel", "a".into())])[0];
         recording.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
-        let mut facts = Vec::new();
-        let mut sent_and_unknown = |command| {
+        let outcome = AttemptOutcome::Unknown(Reason::new(ReasonCode::Provider, "no answer"));
+        let count = |recording: &mut RecordingFixture, command| {
             let before = recording.inner.customer.stats_baseline();
             let decision = recording.apply(command);
-            facts.extend(recording.inner.customer.facts(&before, &decision, &recording.inner.library));
-            recording.inner.settings.format = DataFormat::UNKNOWN_COUNTED;
+            let facts = recording.inner.customer.facts(&before, &decision, &recording.inner.library);
             [CounterKind::Message(MessageStatus::Accepted), CounterKind::Unknown].map(|measure| {
                 facts.iter().filter(|fact| fact.key.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
             })
         };
-        let outcome = AttemptOutcome::Unknown(Reason::new(ReasonCode::Provider, "no answer"));
-        assert_eq!(
-            sent_and_unknown(CustomerCommand::Settle {
-                send,
-                attempt: None,
-                outcome,
-                provider_reply: ProviderReply::default()
-            }),
-            at_first
-        );
+        let settle = CustomerCommand::Settle { send, attempt: None, outcome, provider_reply: ProviderReply::default() };
+        assert_eq!(count(&mut recording, settle), [0, 1]);
+        if !is_listed_as_unknown {
+            // A ledger below layout version 6 has no such list, and its send was counted as accepted.
+            let ledger = Arc::make_mut(&mut recording.inner.customer.state.ledger);
+            *ledger = ledger.clone().with_unknown([].into());
+        }
         let report = |status| CustomerCommand::Report {
             send,
             status,
@@ -274,7 +268,59 @@ fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_
             detail: String::new(),
             attempted: true,
         };
-        assert_eq!(sent_and_unknown(report(MessageStatus::Bounced)), at_first, "a bounce does not prove acceptance");
-        assert_eq!(sent_and_unknown(report(MessageStatus::Delivered)), [1, 0]);
+        assert_eq!(count(&mut recording, report(MessageStatus::Bounced)), [0, 0], "a bounce does not prove acceptance");
+        let expected = if is_listed_as_unknown { [1, -1] } else { [0, 0] };
+        assert_eq!(count(&mut recording, report(MessageStatus::Delivered)), expected);
+    }
+}
+
+/// Each row has the re-entry rule under which today's decisions are those that were made below format 10, and the one
+/// that the journey really had.
+#[test]
+fn a_message_without_render_inputs_is_found_although_todays_rules_decide_otherwise() {
+    let documents = |reentry: &str, text: &str| {
+        format!(
+            "{{kind: Channel, id: app, type: webhook}}\n---\n{{kind: Template, id: bill, text: {text}}}\n---\n\
+             {{kind: Journey, id: receipt, category: transactional, entry: {{event: Paid}}, {reentry}
+               steps: [{{id: bill, message: {{channel: app, template: bill}}}}]}}"
+        )
+    };
+    let ignore = "reentry: {mode: always, on_duplicate_key: ignore},";
+    let restart = "reentry: {mode: always, on_duplicate_key: restart},";
+    // Today the second event would get a run of its own, and with `restart` the third would be refused as outdated.
+    for (as_it_was, written) in [(ignore, ""), (restart, restart)] {
+        let mut recording = RecordingFixture::new();
+        recording.inner.library.insert(Arc::new(publish(&documents(as_it_was, "Old"), 3)));
+        let first = recording.track("a", "Paid", [])[0];
+        let second = recording.track("b", "Paid", []);
+        recording.deliver(second.first().copied().unwrap_or(first));
+        let third = recording.track("c", "Paid", [])[0];
+        recording.inner.library.insert(Arc::new(publish(&documents(as_it_was, "New"), 4)));
+        recording.deliver(third);
+
+        let mut versions = DefinitionsLibrary::new();
+        for (text, version) in [("Old", 3), ("New", 4)] {
+            versions.insert(Arc::new(publish(&documents(written, text), version)));
+        }
+        let Fixture { customer, settings, .. } = &recording.inner;
+        let mut recorded = RecordedHistory { customer: customer.id().clone(), inputs: recording.inputs.clone() };
+        assert!(!recorded.is_approximate());
+        for row in &mut recorded.inputs {
+            row.format = None;
+            if let HistoryInput::Event { event, .. } = &mut row.input {
+                let event = Arc::make_mut(event);
+                event.occurred_at -= SignedDuration::from_mins(i64::from(event.message_id.as_str() == "c"));
+                event.client_timestamp = Some(event.occurred_at.to_string().into());
+            }
+        }
+        assert!(recorded.is_approximate());
+        let record = customer.sections().ledger.get(third).unwrap();
+        let versions = Arc::new(versions);
+        let found = replay_permit(recorded.clone(), third, Some(&record), versions.clone(), ClusterId(1), settings);
+        let Ok(ReplayedPermit::Given { permitted, .. }) = found else { panic!("{written}: {found:?}") };
+        assert_eq!(permitted.event.get("message_id"), Some(&"c".into()), "{written}");
+        assert_eq!(permitted.version, DefinitionsVersion(3), "its template was not corrected");
+        let data = recover_enrolment_data(customer, &record, recorded, versions, ClusterId(1), settings);
+        assert_eq!(data.unwrap().unwrap().event.message_id.as_str(), "c", "{written}");
     }
 }

@@ -115,15 +115,6 @@ fn an_order_counts_once_for_its_key() {
 }
 
 #[test]
-fn a_repeated_order_still_reaches_a_goal_in_the_previous_data_format() {
-    let mut buyer = Buyer::new("ana", &waiting(KEYED));
-    buyer.fixture.settings.format = DataFormat::REVENUE;
-    buyer.track("Bought a 100, Looked, Bought a 100");
-    assert_eq!(buyer.goal_value(), 100);
-    assert_eq!(buyer.fixture.customer.sections().enrolments.analytics.orders, []);
-}
-
-#[test]
 fn an_order_in_two_windows_of_a_journey_counts_once() {
     let mut buyer = Buyer::new("ana", &documents(KEYED, REVENUE_GOAL, "{id: done, exit: done}"));
     buyer.track("Looked, Looked, Bought a 100, Refunded a 30");

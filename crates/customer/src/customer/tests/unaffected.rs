@@ -10,10 +10,9 @@ fn journey(id: &str, fields: &str) -> String {
     format!("---\n{{kind: Journey, id: {id}, category: transactional, steps: [{{id: done, exit: done}}], {fields}}}\n")
 }
 
-/// Publishes `documents`, sets the cluster's data format, and creates the customer with one event.
-fn new_fixture(documents: &str, format: DataFormat) -> Fixture {
+/// Publishes `documents`, and creates the customer with one event.
+fn new_fixture(documents: &str) -> Fixture {
     let mut fixture = Fixture::new();
-    fixture.settings.format = format;
     fixture.library.insert(Arc::new(publish(documents, 2)));
     fixture.apply(sign_up("first"));
     fixture
@@ -58,10 +57,7 @@ fn a_refusal_is_stored_only_if_the_event_and_the_document_do_not_imply_it() {
         ("event.properties.price == 5", "valid: {from: '2025-01-01T00:00'}", stored),
         ("event.properties.price == 5", "valid: {until: '2024-01-01T00:00'}", ignored),
     ] {
-        let mut fixture = new_fixture(
-            &journey("one", &format!("entry: {{event: Viewed, where: {filter}}}, {more}")),
-            DataFormat::NEWEST,
-        );
+        let mut fixture = new_fixture(&journey("one", &format!("entry: {{event: Viewed, where: {filter}}}, {more}")));
         let decision = fixture.apply(viewed("m-1", "tea"));
         let refusals =
             decision.records.iter().filter(|record| matches!(record.verdict, DecisionOutcome::EntryRefused { .. }));
@@ -76,7 +72,7 @@ fn journeys_that_require_another_property_value_are_not_evaluated() {
         let shelf = |n| {
             journey(&format!("j{n}"), &format!("entry: {{event: Viewed, where: event.properties.shelf == 's{n}'}}"))
         };
-        new_fixture(&(0..count).map(shelf).collect::<String>(), DataFormat::NEWEST).apply(viewed("m-1", "s0"))
+        new_fixture(&(0..count).map(shelf).collect::<String>()).apply(viewed("m-1", "s0"))
     };
     let one = decide(1);
     let many = decide(200);
@@ -91,10 +87,7 @@ fn journeys_are_entered_by_priority_however_they_are_indexed() {
         journey("b", "priority: 20, entry: {event: Viewed}"),
         journey("c", "priority: 30, entry: {event: Viewed, where: event.properties.shelf == 'tea'}"),
     ];
-    assert_eq!(
-        entered_journeys(&new_fixture(&documents.concat(), DataFormat::NEWEST).apply(viewed("m-1", "tea"))),
-        ["c", "b", "a"]
-    );
+    assert_eq!(entered_journeys(&new_fixture(&documents.concat()).apply(viewed("m-1", "tea"))), ["c", "b", "a"]);
 }
 
 #[test]
@@ -108,11 +101,7 @@ fn only_customers_in_the_audience_have_a_schedule_timer() {
         "entry: {schedule: {cron: '0 12 * * *', audience: {all: [{segment: viewers}, event.name != '']}}}",
     ] {
         let documents = format!("{segment}{}", journey("news", fields));
-        assert!(
-            has_schedule_timer(&new_fixture(&documents, DataFormat(7))),
-            "in format 7, every customer has a timer: {fields}"
-        );
-        let mut fixture = new_fixture(&documents, DataFormat::NEWEST);
+        let mut fixture = new_fixture(&documents);
         assert!(!has_schedule_timer(&fixture), "{fields}");
         fixture.apply(viewed("m-1", "tea"));
         assert!(has_schedule_timer(&fixture), "{fields}");
@@ -125,7 +114,7 @@ fn only_customers_in_the_audience_have_a_schedule_timer() {
 #[test]
 fn a_schedule_that_has_ended_has_no_timer() {
     let documents = journey("news", "entry: {schedule: {cron: '0 12 * * *'}}, valid: {until: '2024-01-01T00:00'}");
-    assert!(!has_schedule_timer(&new_fixture(&documents, DataFormat::NEWEST)));
+    assert!(!has_schedule_timer(&new_fixture(&documents)));
 }
 
 /// The customer is not yet in the segment, so the shard does not visit them after the publish. The segment's timer then
@@ -133,7 +122,7 @@ fn a_schedule_that_has_ended_has_no_timer() {
 #[test]
 fn a_customer_who_joins_by_time_at_the_scheduled_instant_enters() {
     let segment = "{kind: Segment, id: late, rule: now >= timestamp('2024-01-08T12:00:00Z')}\n";
-    let mut fixture = new_fixture(segment, DataFormat::NEWEST);
+    let mut fixture = new_fixture(segment);
     let news = journey("news", "entry: {schedule: {at: '2024-01-08T12:00', audience: {segment: late}}}");
     fixture.library.insert(Arc::new(publish(&format!("{segment}{news}"), 3)));
     fixture.now += SignedDuration::from_hours(4);
@@ -145,7 +134,7 @@ fn a_late_timer_ignores_scheduled_times_before_the_publish() {
     let segment = "{kind: Segment, id: late, rule: now >= timestamp('2024-01-08T10:00:00Z')}\n";
     let news = journey("news", "entry: {schedule: {cron: '0 12 * * *', audience: {segment: late}}}");
     for (published_at, entries) in [("2024-01-08T11:00:00Z", 1), ("2024-01-08T12:30:00Z", 0)] {
-        let mut fixture = new_fixture(segment, DataFormat::NEWEST);
+        let mut fixture = new_fixture(segment);
         let mut published = publish(&format!("{segment}{news}"), 3);
         published.scheduled_since.insert("news".parse().unwrap(), published_at.parse().unwrap());
         fixture.library.insert(Arc::new(published));
@@ -159,7 +148,7 @@ fn a_late_timer_ignores_scheduled_times_before_the_publish() {
 fn a_customer_who_picks_up_a_publish_late_still_gets_the_scheduled_entry() {
     let news = journey("news", "entry: {schedule: {cron: '0 12 * * *'}}");
     for (published_at, entries) in [("2024-01-08T11:00:00Z", 1), ("2024-01-08T12:30:00Z", 0)] {
-        let mut fixture = new_fixture("", DataFormat::NEWEST);
+        let mut fixture = new_fixture("");
         let mut published = publish(&news, 3);
         published.scheduled_since.insert("news".parse().unwrap(), published_at.parse().unwrap());
         fixture.library.insert(Arc::new(published));

@@ -68,34 +68,30 @@ impl Fixture {
 
 #[test]
 fn no_unsigned_event_changes_an_address() {
-    // The older data format cannot record which values of a profile are unsigned.
-    for format in [DataFormat::STATISTICS, DataFormat::NEWEST] {
-        let mut fixture = Fixture::with_documents(CHANNELS);
-        fixture.settings.format = format;
-        let own = r#"{"traits": {"email": "ana@example.org", "phone": "0151 1234567", "telegram_id": 7, "group": "g"},
+    let mut fixture = Fixture::with_documents(CHANNELS);
+    let own = r#"{"traits": {"email": "ana@example.org", "phone": "0151 1234567", "telegram_id": 7, "group": "g"},
             "context": {"locale": "de-DE", "device": {"token": "old"}}}"#;
-        fixture.ingest_json(false, own);
-        fixture.ingest_json(false, r#"{"context": {"device": {"token": "new"}}}"#);
-        let before = fixture.profile().clone();
-        for json in [
-            r#"{"traits": {"telegram_id": 8, "email": "eve@example.org", "phone": "+15550100"}}"#,
-            r#"{"traits": {"telegram_id": null, "email": null}}"#,
-            r#"{"traits": {"telegram_id": 7}}"#,
-            r#"{"context": {"device": {"token": "old"}}}"#,
-            r#"{"context": {"device": {"endpoint": "https://push.example/eve", "keys": {"auth": "a", "p256dh": "b"}}}}"#,
-            r#"{"name": "Device Removed", "context": {"device": {"token": "new"}}}"#,
-            r#"{"name": "group", "traits": {"size": 3}}"#,
-            r#"{"context": {"locale": "en-GB"}}"#,
-        ] {
-            fixture.ingest_json(true, json);
-            assert_eq!(*fixture.profile(), before, "{json}");
-        }
-        for json in [r#""locale": "en-GB""#, r#""country": "GB""#, r#""address": {"country": "GB"}"#] {
-            fixture.ingest_json(true, &format!(r#"{{"traits": {{"plan": "pro", "telegram_id": 8, {json}}}}}"#));
-            assert_eq!(country_of(fixture.profile()).as_deref(), Some("DE"), "{json}");
-            assert_eq!(fixture.profile().text_trait("plan"), Some("pro"));
-            assert_eq!(fixture.profile().traits.len(), before.traits.len() + 1, "{json}");
-        }
+    fixture.ingest_json(false, own);
+    fixture.ingest_json(false, r#"{"context": {"device": {"token": "new"}}}"#);
+    let before = fixture.profile().clone();
+    for json in [
+        r#"{"traits": {"telegram_id": 8, "email": "eve@example.org", "phone": "+15550100"}}"#,
+        r#"{"traits": {"telegram_id": null, "email": null}}"#,
+        r#"{"traits": {"telegram_id": 7}}"#,
+        r#"{"context": {"device": {"token": "old"}}}"#,
+        r#"{"context": {"device": {"endpoint": "https://push.example/eve", "keys": {"auth": "a", "p256dh": "b"}}}}"#,
+        r#"{"name": "Device Removed", "context": {"device": {"token": "new"}}}"#,
+        r#"{"name": "group", "traits": {"size": 3}}"#,
+        r#"{"context": {"locale": "en-GB"}}"#,
+    ] {
+        fixture.ingest_json(true, json);
+        assert_eq!(*fixture.profile(), before, "{json}");
+    }
+    for json in [r#""locale": "en-GB""#, r#""country": "GB""#, r#""address": {"country": "GB"}"#] {
+        fixture.ingest_json(true, &format!(r#"{{"traits": {{"plan": "pro", "telegram_id": 8, {json}}}}}"#));
+        assert_eq!(country_of(fixture.profile()).as_deref(), Some("DE"), "{json}");
+        assert_eq!(fixture.profile().text_trait("plan"), Some("pro"));
+        assert_eq!(fixture.profile().traits.len(), before.traits.len() + 1, "{json}");
     }
 }
 

@@ -5,7 +5,6 @@ use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, ReentryPolic
 use baton_model::conversation::is_automatic;
 use baton_model::decision::CheckRecord;
 use baton_model::event::MESSAGE_RECEIVED;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -117,7 +116,7 @@ pub(super) fn admit(
 fn on_duplicate_key(turn: &Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> OnDuplicateKey {
     let stated = journey.reentry.on_duplicate_key;
     let Some(live) = live.and_then(|id| turn.enrolment(id)) else { return stated };
-    if journey.has_wait() || !turn.supports(DataFormat::EVENT_ORDER) {
+    if journey.has_wait() {
         return stated;
     }
     let is_replaced = if journey.has_message_step() {
@@ -147,10 +146,7 @@ fn check_digests(
 
 /// Checks that a journey with messages would not answer an autoresponder, which would answer again.
 fn check_mail_loop(turn: &Turn<'_>, journey: &Journey, event: &StoredEvent) -> Result<(), Reason> {
-    if event.name.as_str() != MESSAGE_RECEIVED
-        || !journey.has_message_step()
-        || !turn.supports(DataFormat::RECEIVED_MESSAGES)
-    {
+    if event.name.as_str() != MESSAGE_RECEIVED || !journey.has_message_step() {
         return Ok(());
     }
     if is_automatic(&event.properties) && !journey.entry.filter.as_ref().is_some_and(|it| it.mentions("automatic")) {
@@ -196,7 +192,7 @@ pub(crate) fn capacity_refusal(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Op
 }
 
 pub(super) fn find_live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
-    if turn.supports(DataFormat::TRANSACTIONAL_RESERVE) && journey.runs_for_each_event() {
+    if journey.runs_for_each_event() {
         return None;
     }
     let mut live = turn.state.enrolments.live.values();
@@ -241,7 +237,7 @@ fn check_state_size(
     event: &StoredEvent,
     live: Option<EnrolmentId>,
 ) -> Result<(), Reason> {
-    if turn.state.has_room_for(event, live, may_use_reserve(turn, journey).then_some(&journey.id)) {
+    if turn.state.has_room_for(event, live, journey.category == Category::Transactional.then_some(&journey.id)) {
         return Ok(());
     }
     Err(Reason::new(ReasonCode::CustomerTooLarge, "storing the entry event would exceed the customer's size limit"))
@@ -269,11 +265,8 @@ fn check_enrolment_limits(turn: &mut Turn<'_>, journey: &Journey, live: Option<E
 pub(super) fn has_free_place(turn: &Turn<'_>, journey: &Journey) -> bool {
     let total = turn.state.enrolments.live.len();
     total < Enrolments::LIVE_MAX
-        || (may_use_reserve(turn, journey) && fits_reserve(Enrolments::LIVE_MAX, total, count_live(turn, journey)))
-}
-
-fn may_use_reserve(turn: &Turn<'_>, journey: &Journey) -> bool {
-    journey.category == Category::Transactional && turn.supports(DataFormat::TRANSACTIONAL_RESERVE)
+        || (journey.category == Category::Transactional
+            && fits_reserve(Enrolments::LIVE_MAX, total, count_live(turn, journey)))
 }
 
 fn count_live(turn: &Turn<'_>, journey: &Journey) -> usize {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use baton_model::event::Event;
-use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::value::{Fields, Value};
 use baton_rules::{CAUSE_PROPERTY, SEGMENT_PROPERTY};
@@ -17,18 +16,17 @@ use crate::turn::evaluate::EvaluationView;
 /// Creates `Segment Entered` or `Segment Left` as the customer's next input.
 pub(crate) fn for_change(turn: &mut Turn<'_>, change: &SegmentChange) -> Event {
     let mut properties = Fields::from_iter([(SEGMENT_PROPERTY.to_owned(), Value::from(change.segment.as_str()))]);
-    if turn.supports(DataFormat::SEGMENT_REASONS) {
-        let current = Arc::clone(&turn.current);
-        let segment = current.segments.iter().find(|segment| segment.id == change.segment);
-        for number in segment.map(|segment| segment.rule.named_numbers()).unwrap_or_default() {
-            let explanation = turn.explain(&number.part, EvaluationView::for_segment(&change.segment));
-            if let Some(value) = number.value(explanation) {
-                properties.insert(number.name, value);
-            }
+
+    let current = Arc::clone(&turn.current);
+    let segment = current.segments.iter().find(|segment| segment.id == change.segment);
+    for number in segment.map(|segment| segment.rule.named_numbers()).unwrap_or_default() {
+        let explanation = turn.explain(&number.part, EvaluationView::for_segment(&change.segment));
+        if let Some(value) = number.value(explanation) {
+            properties.insert(number.name, value);
         }
-        if let Some(cause) = change.cause.as_deref().and_then(|event| cause(turn, event)) {
-            properties.insert(CAUSE_PROPERTY.to_owned(), cause);
-        }
+    }
+    if let Some(cause) = change.cause.as_deref().and_then(|event| cause(turn, event)) {
+        properties.insert(CAUSE_PROPERTY.to_owned(), cause);
     }
     emit::segment_changed(change.entered, properties, turn.state.head.next_input)
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::format::DataFormat;
 use baton_model::text_id::{EventName, SegmentId};
 use baton_rules::{Rule, RuleDocument, RuleReads, RuleSite};
 
@@ -77,9 +76,6 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
 fn check_events(events: &[EventName], entry: &DocumentPath, cx: &mut CompileContext<'_>) {
     let path = entry.field("event");
     cx.check_len(&path, events.len(), "events", ENTRY_EVENTS_MAX);
-    if cx.reporter.tree.find(&path.item(0)).is_some() {
-        cx.reporter.require_format(DataFormat::ENTRY_EVENTS, entry, &["event"]);
-    }
     for (index, event) in events.iter().enumerate().take(ENTRY_EVENTS_MAX) {
         cx.reporter.add_event_reference(&path, event);
         if events[..index].contains(event) {
@@ -144,7 +140,6 @@ fn compile_calendar(
     cx: &mut CompileContext<'_>,
 ) -> Option<ScheduleKind> {
     let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, spread, audience: _ } = document;
-    cx.reporter.require_format(DataFormat::BROADCASTS, path, &["spread"]);
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
             cx.error(
@@ -154,7 +149,6 @@ fn compile_calendar(
             );
         }
         if at == NOW {
-            cx.reporter.require_format(DataFormat::BROADCASTS, path, &["at"]);
             if every.is_some() || offset.is_some() || local_time.is_some() {
                 cx.error(path, "`at: now` cannot be combined with `every`, `offset` or `local_time`: use a fixed date");
             }

@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use baton_model::format::DataFormat;
 use baton_rules::RuleSite;
 
 use crate::document::DocumentKind;
@@ -29,7 +28,6 @@ pub(crate) fn compile_list(
         }
     };
     cx.check_word(&path.field(field), list);
-    cx.reporter.require_format(DataFormat::FAN_OUTS, path, &["key"]);
     let key = cx.optional_expression(document.key.as_deref(), RuleSite::STEP, &path.field("key")).ok()?;
     Some(ListStep { list: list.clone(), key, add })
 }

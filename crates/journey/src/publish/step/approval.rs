@@ -1,6 +1,5 @@
 //! Validates and compiles `approval` and `escalate` steps.
 
-use baton_model::format::DataFormat;
 use baton_model::text_id::StepId;
 
 use crate::document::step::approval::{ApprovalDocument, SHOWN_MAX};
@@ -19,7 +18,6 @@ pub(crate) fn compile_escalation(
     cx: &mut CompileContext<'_>,
 ) -> Option<ApprovalStep> {
     let EscalateDocument { to, payload, pause, pause_customer, until } = document;
-    cx.reporter.require_format(DataFormat::CONVERSATIONS, path, &["pause"]);
     if pause.is_some() && *pause_customer {
         cx.error(&path.field("pause_customer"), "this also holds transactional messages: remove either it or `pause`");
     }

@@ -1,7 +1,6 @@
 //! Validates and compiles the `message` step of a journey.
 
 use baton_model::confirmation::{Confirmation, proven_trait};
-use baton_model::format::DataFormat;
 use baton_model::send::{Category, SendAttributes};
 use baton_model::span::CalendarSpan;
 use baton_model::survey::SurveyQuestion;
@@ -28,11 +27,6 @@ pub(crate) fn compile(
     path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) -> Option<MessageStep> {
-    cx.reporter.require_format(DataFormat::SURVEYS, path, &["ask"]);
-    cx.reporter.require_format(DataFormat::RECIPIENT_PAGES, path, &["confirm"]);
-    cx.reporter.require_format(DataFormat::ANALYTICS, path, &["cost"]);
-    cx.reporter.require_format(DataFormat::DEVICES, path, &["devices"]);
-    cx.reporter.require_format(DataFormat::MESSAGE_OPTIONS, path, &["expires_after", "to"]);
     let channels = channels(document, path, cx);
     check_channels(document, &channels, path, cx);
     if let Some(role) = &document.role {
@@ -161,7 +155,6 @@ fn check_confirmation(
 ) {
     let taxonomy = cx.shared.names.taxonomy;
     let Confirmation { purpose, topic, form, ask_name, redirect } = confirm;
-    cx.reporter.require_format(DataFormat::SUBSCRIBERS, path, &["ask_name", "redirect"]);
     if !form && (*ask_name || redirect.is_some()) {
         cx.error(path, "`ask_name` and `redirect` belong to a sign-up form: add `form: true`");
     }
@@ -172,7 +165,6 @@ fn check_confirmation(
     if redirect.as_deref().is_some_and(|url| !is_url(url)) {
         cx.error(&path.field("redirect"), "expected a percent-encoded URL, such as `https://shop.example/thanks`");
     }
-    cx.reporter.require_format(DataFormat::BLOCKS, path, &["form"]);
     let is_email = matches!(
         channels,
         [(_, id)] if taxonomy.channels.get(id).is_none_or(|channel| channel.kind == ChannelKind::Email)

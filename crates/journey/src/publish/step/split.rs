@@ -2,7 +2,6 @@
 
 mod adaptation;
 
-use baton_model::format::DataFormat;
 use baton_rules::RuleSite;
 
 use crate::document::step::split::{
@@ -16,8 +15,6 @@ use crate::text::path::DocumentPath;
 const WEIGHT_SLACK: f64 = 0.000_5;
 
 pub(crate) fn compile(document: &SplitDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<SplitStep> {
-    cx.reporter.require_format(DataFormat::LEARNING, path, &["guardrails", "learn"]);
-    cx.reporter.require_format(DataFormat::TRIALS, path, &["winner"]);
     check_weights(document, path, cx);
     let control = control(document, path, cx);
     let coverage = document.coverage.unwrap_or(COVERAGE_DEFAULT);

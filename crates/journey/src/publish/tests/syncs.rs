@@ -1,10 +1,8 @@
 //! Tests the validation of `Sync` documents, and the fields that they compute for list members.
 
-use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
 
-use super::{SourceText, parse_all, publish_files};
-use crate::publish::check_format;
+use super::publish_files;
 use crate::sync::SyncExclusion;
 
 const DOCUMENTS: &str = "{kind: Segment, id: fans, rule: {did: {event: Liked}}}
@@ -31,22 +29,6 @@ fn sync_errors_suggest_a_fix() {
     ] {
         let errors = publish_files(&[("a.yaml", &DOCUMENTS.replace(right, wrong))]).unwrap_err();
         assert!(errors[0].message.contains(expected), "{wrong}: {errors:?}");
-    }
-}
-
-#[test]
-fn syncs_and_voice_channels_require_their_data_format() {
-    for text in [DOCUMENTS, "{kind: Channel, id: calls, type: voice}"] {
-        let documents = parse_all(&[SourceText::new("a.yaml", text)]).unwrap();
-        assert_eq!(
-            [7, 8].map(|format| check_format(
-                &documents,
-                &publish_files(&[("a.yaml", text)]).unwrap(),
-                DataFormat(format)
-            )
-            .is_ok()),
-            [false, true]
-        );
     }
 }
 

@@ -64,8 +64,8 @@ pub(super) fn fallback_strategy() -> Leveled {
     Leveled::default().with_l0_threshold(LEVEL_0_MAX).with_table_target_size(1 << 40)
 }
 
-/// Returns whether this module compacts the keyspace. Keyspaces from earlier releases keep their persisted strategy,
-/// and fjall compacts them.
+/// Returns whether this module compacts the keyspace. A keyspace that was created with another strategy keeps it, and
+/// fjall compacts it.
 pub(super) fn is_tiered(tree: &Tree) -> bool {
     tree.config.compaction_strategy.get_config() == fallback_strategy().get_config()
 }

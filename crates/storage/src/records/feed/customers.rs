@@ -9,7 +9,6 @@ use std::ops::Range;
 use baton_customer::{FeedItem, MessageState, PermissionState};
 use baton_model::erasure::ErasureId;
 use baton_model::feed::FeedPosition;
-use baton_model::format::DataFormat;
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::send::{MessageEngagement, OutboundMessage};
 use baton_model::text_id::CustomerId;
@@ -176,7 +175,7 @@ impl Layout for MessageState {
 impl Layout for PermissionState {
     fn put(&self, out: &mut Vec<u8>) {
         self.changed.put(out);
-        Vec::from(profile::write(&self.profile, DataFormat::FEED)).put(out);
+        Vec::from(profile::write_without_identity(&self.profile)).put(out);
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {

@@ -7,7 +7,6 @@
 use std::borrow::Cow;
 
 use baton_customer::{Customer, Decision, SectionSet, StateRows};
-use baton_model::format::DataFormat;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
@@ -35,12 +34,7 @@ type ChangedSections = [Option<Bytes>; SECTION_COUNT];
 type RowSections<'a> = [Option<Cow<'a, [u8]>>; SECTION_COUNT];
 
 /// Appends the writes for the state and the event index, and caches the new state rows in `customer`.
-pub(in crate::records) fn write(
-    customer: &mut Customer,
-    decision: &Decision,
-    format: DataFormat,
-    writes: &mut Vec<RowWrite>,
-) {
+pub(in crate::records) fn write(customer: &mut Customer, decision: &Decision, writes: &mut Vec<RowWrite>) {
     let mut sections = decision.sections.with(SectionSet::HEAD);
     let (old, base_bytes) = match &customer.state_rows {
         StateRows::Base { base, delta } => {
@@ -59,7 +53,7 @@ pub(in crate::records) fn write(
     }
 
     let mut changes = ChangedSections::default();
-    encode_sections(customer, sections, format, |number, bytes| changes[usize::from(number)] = Some(bytes));
+    encode_sections(customer, sections, |number, bytes| changes[usize::from(number)] = Some(bytes));
     changes[usize::from(RECENT_EVENTS)] =
         event_index::write(customer, decision, old.header.checkpoint..header.checkpoint, writes);
 

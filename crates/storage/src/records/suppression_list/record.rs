@@ -3,7 +3,6 @@
 //! customer. A row uses the lowest version that can represent it.
 
 use baton_model::encoding::ByteReader;
-use baton_model::format::DataFormat;
 use baton_model::suppression::{ImportedEntry, SuppressionEntry, SuppressionRecord};
 use bytes::Bytes;
 
@@ -12,7 +11,7 @@ use crate::records::layout::{
     Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_struct,
 };
 
-pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
+pub(super) fn write(record: &SuppressionRecord) -> Bytes {
     let version = if record.is_erased {
         4
     } else if record.imports.is_empty() {
@@ -20,9 +19,7 @@ pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
     } else {
         3
     };
-    if format < DataFormat::PERSONAL_OPT_OUTS
-        || (version == 2 && record.entries.iter().all(|entry| entry.active_since.is_none()))
-    {
+    if version == 2 && record.entries.iter().all(|entry| entry.active_since.is_none()) {
         return encode_row(1, record);
     }
     encode_row_with(version, |out| {

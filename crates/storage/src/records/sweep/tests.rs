@@ -86,7 +86,7 @@ fn rows_and_cursors_that_name_a_missing_customer_are_found_and_no_others() {
     };
     let set_email = |customer, email| RowWrite {
         key: crate::records::legacy::section_key(customer, profile::SECTION),
-        value: Some(profile::write(&with_email(email), baton_model::format::DataFormat::NEWEST)),
+        value: Some(profile::write(&with_email(email))),
     };
     let head = RowWrite { key: crate::records::legacy::section_key(&gwen, head::SECTION), value: Some(Bytes::new()) };
     let kept = [head, set_email(&gwen, "new@example.org"), address(&gwen, "new@example.org"), id(&gwen)];

@@ -16,7 +16,6 @@ use baton_customer::{
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::text::SourceText;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::profile::SendingPause;
 use baton_model::reason::{Reason, ReasonCode};
@@ -37,6 +36,10 @@ use crate::records::{
     CustomerRows, TimerCursor, customer_row, decision_records, decision_writes, inputs, key, load_customer,
     load_customer_lazily, load_events, outbox, timers_between,
 };
+
+/// A reachable customer of format 8, with a row for each section, a released message and two pages of the event index.
+/// Their first event is the page view `m1`.
+const SECTION_ROWS: &str = "section-rows-1.txt";
 
 /// Publishes the example documents in `journeys/` as version 1.
 fn example_library() -> DefinitionsLibrary {
@@ -101,10 +104,20 @@ impl Fixture {
         }
     }
 
-    /// Returns a fixture that writes the legacy layout, with one row for each section of the state.
-    fn with_format_8() -> Self {
+    /// Returns a fixture whose customer has the rows of a golden file. Its next event is `m1001`.
+    fn with_recorded_rows(name: &str) -> Self {
         let mut fixture = Self::new();
-        fixture.settings.format = DataFormat(8);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compatibility/golden").join(name);
+        let row = |line: &str| {
+            let (key, value) = line.split_once(' ').unwrap();
+            RowWrite { key: hex::decode(key).unwrap().into(), value: Some(hex::decode(value).unwrap().into()) }
+        };
+        fixture.rows.write(&std::fs::read_to_string(path).unwrap().lines().map(row).collect::<Vec<_>>()).unwrap();
+        fixture.customer = load_customer(fixture.rows.as_ref(), fixture.customer.id()).unwrap().unwrap();
+        fixture.evicting = fixture.customer.clone();
+        fixture.standby = CustomerRows::read(fixture.rows.as_ref(), fixture.customer.id()).unwrap();
+        fixture.at = fixture.customer.sections().head.at;
+        fixture.event_count = 1_000;
         fixture
     }
 
@@ -154,7 +167,7 @@ impl Fixture {
     /// Writes a decision's rows to the store and the standby. The standby gets them twice, because a batch can be
     /// applied again.
     fn write(&mut self, decision: &Decision) {
-        let writes = decision_writes(&mut self.customer, decision, self.settings.format);
+        let writes = decision_writes(&mut self.customer, decision);
         self.rows.write(&writes).unwrap();
         self.evicting.state_rows = self.customer.state_rows.clone();
         self.written.clone_from(&writes);
@@ -274,14 +287,10 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(24) })]
     #[test]
     fn reloaded_customer_decides_like_the_one_in_memory(bytes in vec(any::<u8>(), 0..150)) {
-        let mut fixture = Fixture::with_format_8();
+        let mut fixture = if bytes.len() % 2 == 0 { Fixture::new() } else { Fixture::with_recorded_rows(SECTION_ROWS) };
         fixture.make_reachable();
         let mut choices = Choices::new(&bytes);
-        for step in 0..80 {
-            if step == bytes.len() % 50 {
-                // Upgrades to the data format that stores the state as a base row and a delta row.
-                fixture.settings.format = DataFormat::BASE_ROWS;
-            }
+        for _ in 0..80 {
             let command = fixture.random_command(&mut choices);
             fixture.apply_and_check(command);
             fixture.advance_hours(choices.one_of(&[0, 1, 7, 60, 24 * 40]));
@@ -335,13 +344,9 @@ fn an_event_that_changes_nothing_else_is_one_row() {
 /// duplicates of those events would be accepted.
 #[test]
 fn index_page_after_a_missing_page_is_ignored() {
-    let mut fixture = Fixture::with_format_8();
+    let mut fixture = Fixture::with_recorded_rows(SECTION_ROWS);
+    fixture.event_count = 0;
     let first = fixture.event(EventKind::Page, "Home", &[]);
-    fixture.apply_and_check(first.clone());
-    for _ in 0..70 {
-        let page_view = fixture.event(EventKind::Page, "Home", &[]);
-        fixture.apply_and_check(page_view);
-    }
     let hole = RowWrite { key: crate::records::legacy::page_key(fixture.customer.id(), 0), value: None };
     fixture.rows.write(&[hole]).unwrap();
     assert_eq!(fixture.apply_and_check(first).response, CommandResponse::Ingest(IngestVerdict::Duplicate(None)));
@@ -350,25 +355,9 @@ fn index_page_after_a_missing_page_is_ignored() {
 /// The standby cache and a fresh load must agree on which index pages are usable.
 #[test]
 fn index_page_after_a_gap_is_used_once_earlier_events_are_removed() {
-    let mut fixture = Fixture::with_format_8();
-    for _ in 0..64 {
-        let page_view = fixture.event(EventKind::Page, "Home", &[]);
-        fixture.apply_and_check(page_view);
-    }
-    fixture
-        .rows
-        .write(&[RowWrite { key: crate::records::legacy::page_key(fixture.customer.id(), 0), value: None }])
-        .unwrap();
-    fixture.standby = CustomerRows::read(fixture.rows.as_ref(), fixture.customer.id()).unwrap();
-    // The last of these events exceeds the customer's size limit, which removes some of the oldest events.
-    let text = Value::String("x".repeat((1 << 20) - 1_100));
-    for _ in 0..8 {
-        let large = fixture.event(EventKind::Track, "Seen", &[("text", text.clone())]);
-        fixture.apply_and_check(large);
-    }
+    let mut fixture = Fixture::with_recorded_rows("section-rows-expired-1.txt");
     let first = fixture.customer.sections().head.first_input.0;
-    // An index page covers 32 inputs. The event size is chosen so that all events of the missing page are removed, but
-    // only some of the next page.
+    // An index page covers 32 inputs. All events of the first page have expired, but only some of the next page.
     assert!((33..64).contains(&first), "{first}");
     let order = fixture.event(EventKind::Track, "Order Completed", &[]);
     fixture.apply_and_check(order);

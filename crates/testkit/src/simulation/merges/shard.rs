@@ -101,7 +101,7 @@ impl MergeShard {
             self.customer(id).load_events(events).unwrap();
             decision = self.customer(id).apply(command, environment);
         }
-        let writes = records::decision_writes(self.customer(id), &decision, environment.settings.format);
+        let writes = records::decision_writes(self.customer(id), &decision);
         let step = if is_confirm { Some(ProtocolStep::Confirm) } else { ProtocolStep::from_decision(&decision) }
             .filter(|_| !writes.is_empty());
         (decision.response.clone(), SimBatch { decision: Some(decision), ..SimBatch::from_rows(id, writes, step) })

@@ -94,7 +94,7 @@ impl SimServer {
                 .outputs
                 .push(NodeOutput::Violation(format!("nothing wakes {}: {}", violation.enrolment, violation.detail)));
         }
-        let writes = records::decision_writes(customer, &decision, context.settings.format);
+        let writes = records::decision_writes(customer, &decision);
         let timers = decision.timers;
         let outbox = decision.outbox;
         let response = decision.response;

@@ -103,18 +103,14 @@ fn a_delta_of_another_base_is_an_error_and_the_base_is_salvaged() {
 }
 
 #[test]
-fn a_converted_customer_keeps_no_legacy_row_even_under_a_leader_whose_format_lags() {
-    let mut fixture = Fixture::with_format_8();
-    fixture.make_reachable();
-    fixture.view_pages(70);
+fn a_converted_customer_keeps_no_legacy_row() {
+    let mut fixture = Fixture::with_recorded_rows(SECTION_ROWS);
     assert_eq!(unconverted_customers(&*fixture.rows, None, 10).unwrap().0, [fixture.customer.id().clone()]);
-    fixture.settings.format = DataFormat::BASE_ROWS;
     fixture.apply_and_check(CustomerCommand::Load);
     assert_eq!(fixture.stored_parts(), [CustomerPart::IndexPage(0), CustomerPart::Base]);
     assert_eq!(unconverted_customers(&*fixture.rows, None, 10).unwrap(), (Vec::new(), None));
 
     fixture.rows.write(&[converted_write()]).unwrap();
-    fixture.settings.format = DataFormat(8);
     fixture.set_trait("plan", "gold");
     fixture.view_pages(40);
     let scanned = CustomerScan::new(&*fixture.rows, None, ScanDetail::State).next().unwrap().unwrap();

@@ -60,7 +60,7 @@ fn add_neighbour(fixture: &mut Fixture, id: &str) -> Bytes {
         at: fixture.at,
     };
     let decision = customer.apply(page, &environment);
-    let mut writes = decision_writes(&mut customer, &decision, DataFormat::NEWEST);
+    let mut writes = decision_writes(&mut customer, &decision);
     let first_input = key::input(customer.id(), 1);
     writes.retain(|row| row.key == first_input);
     fixture.rows.write(&writes).unwrap();

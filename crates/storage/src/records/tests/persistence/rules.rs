@@ -111,15 +111,12 @@ fn changed_tracks_are_written_at_checkpoints_and_expire_with_their_events() {
 }
 
 #[test]
-fn nothing_is_stored_for_nodes_of_earlier_formats() {
-    let mut fixture = Fixture::new();
-    fixture.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
+fn a_customer_who_was_stored_without_rule_state_gets_it_from_their_history() {
+    // The customer is of format 7, and has 40 of these events.
+    let mut fixture = Fixture::with_recorded_rows("section-rows-without-rules-1.txt");
     fixture.publish(1);
-    for number in 0..70 {
-        if number == 40 {
-            assert_eq!(fixture.stored_matches(), None);
-            fixture.settings.format = DataFormat::RULE_STATE;
-        }
+    assert_eq!(fixture.stored_matches(), None);
+    for _ in 40..70 {
         let command = fixture.event_with_total("Paid", 0);
         fixture.apply_and_check(command);
     }
