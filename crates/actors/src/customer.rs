@@ -287,7 +287,10 @@ impl ActiveCustomer {
         };
         let outcome = catch_unwind(AssertUnwindSafe(decide));
         context.ports.observer.decided(customer.id(), context.machine_now().since(started));
-        let (decision, rows) = outcome.map_err(|panic| panic_message(panic.as_ref()))?;
+        let (decision, rows) = outcome.map_err(|panic| {
+            context.ports.observer.decision_failed();
+            panic_message(panic.as_ref())
+        })?;
         for document in &decision.too_expensive {
             context.ports.observer.limit_exceeded(ShardLimit::DecisionBudget);
             context.ports.observer.rule_failed(document, customer.id());

@@ -155,4 +155,6 @@ pub trait ActorObserver: Send + Sync {
     fn erased(&self, is_expiry: bool);
     /// Records a stuck enrolment, which no timer or event will resume.
     fn wake_violation(&self);
+    /// Records a decision that panicked, for example because it broke an invariant.
+    fn decision_failed(&self);
 }

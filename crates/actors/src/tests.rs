@@ -13,6 +13,7 @@ mod dead_letters;
 mod epochs;
 mod erasure;
 mod fixture;
+mod invariants;
 mod kill_switches;
 mod limits;
 mod parking;

@@ -27,6 +27,7 @@ mod environment;
 mod event_log;
 mod failures;
 mod history_row;
+mod invariants;
 mod merge;
 mod phases;
 mod profile;

@@ -176,6 +176,7 @@ impl CustomerState {
 
     /// Replaces the profile, and updates the cached time zone.
     pub fn set_profile(&mut self, profile: Profile) {
+        crate::invariants::opt_outs_survive(&self.profile, &profile);
         if !self.zone.is_current_for(&profile) {
             self.zone = Arc::new(CustomerTimeZone::from_profile(&profile));
         }

@@ -112,6 +112,8 @@ pub struct Metrics {
     timers_due: Family<ShardLabel, Gauge>,
     /// Enrolments found without anything that will ever wake them.
     pub wake_source_violations: Counter,
+    /// Decisions that panicked, for example because they broke an invariant.
+    pub failed_decisions: Counter,
     /// How often this node was found to have started from an older copy of its disk.
     pub disk_rollbacks: Counter,
     /// The totals of accepted events and of accepted messages. They are not exported: the node computes its own rates
@@ -168,6 +170,7 @@ impl Metrics {
             delivery: Histogram::new(decades(-3, 2)),
             timers_due: Family::default(),
             wake_source_violations: Counter::default(),
+            failed_decisions: Counter::default(),
             disk_rollbacks: Counter::default(),
         };
         metrics.register();

@@ -88,6 +88,10 @@ impl ActorObserver for ShardObserver {
         if is_expiry { &self.metrics.expired_customers } else { &self.metrics.erasures }.inc();
     }
 
+    fn decision_failed(&self) {
+        self.metrics.failed_decisions.inc();
+    }
+
     fn wake_violation(&self) {
         self.metrics.wake_source_violations.inc();
     }

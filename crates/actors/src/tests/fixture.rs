@@ -544,6 +544,7 @@ impl ErasureIds for FakeServices {
 pub(super) struct CountingObserver {
     refused: Mutex<BTreeMap<ShardLimit, usize>>,
     decided: AtomicUsize,
+    failed: AtomicUsize,
     read: AtomicUsize,
     standby: AtomicUsize,
 }
@@ -551,6 +552,10 @@ pub(super) struct CountingObserver {
 impl CountingObserver {
     pub(super) fn refused(&self, limit: ShardLimit) -> usize {
         self.refused.lock().unwrap().get(&limit).copied().unwrap_or_default()
+    }
+
+    pub(super) fn failed_count(&self) -> usize {
+        self.failed.load(Ordering::SeqCst)
     }
 
     pub(super) fn decided_count(&self) -> usize {
@@ -588,6 +593,9 @@ impl ActorObserver for CountingObserver {
     }
     fn attempted(&self, _: &ChannelId, _: &'static str, _: Duration) {}
     fn rule_failed(&self, _: &str, _: &CustomerId) {}
+    fn decision_failed(&self) {
+        self.failed.fetch_add(1, Ordering::SeqCst);
+    }
     fn wake_violation(&self) {
         panic!("an enrolment without a wake source");
     }

@@ -39,7 +39,7 @@ use crate::turn::evaluate::EvaluationView;
 use crate::turn::{AbortReason, Turn};
 use crate::{
     CommandResponse, DecisionEnvironment, DeliveryPermit, DeliveryPlan, Enrolment, HistoryInput, HttpCall,
-    PermitResponse,
+    PermitResponse, invariants,
 };
 
 /// Grants or refuses a permit. Requests from another epoch (one leader's period of serving the shard) are ignored.
@@ -77,6 +77,9 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     let failures = turn.budget.failures();
     let mut response = match permit.verdict {
         PermitVerdict::Granted { attempt, is_at_most_once } => {
+            if let Some(granted) = turn.state.ledger.pending().find(|pending| pending.id == send) {
+                invariants::permit_respects_opt_outs(&granted.kind, &turn.state.profile, &turn.current.taxonomy);
+            }
             prepare_permit(turn, send, enrolment_data.as_ref(), attempt, is_at_most_once)
         }
         PermitVerdict::Refused { reason, .. } => PermitResponse::Refused(reason),

@@ -21,7 +21,7 @@ use super::{Customer, empty_decision};
 use crate::{
     AddressChange, CommandResponse, CrossCustomerRequest, CrossCustomerTask, CustomerCommand, CustomerIdentity,
     Decision, DecisionEnvironment, Enrolment, Enrolments, EventRejection, IngestVerdict, MergeClaim, MergeStep,
-    PermitResponse, SegmentMemberChange, SetChange, TimerChange, profile,
+    PermitResponse, SegmentMemberChange, SetChange, TimerChange, invariants, profile,
 };
 
 /// Why a customer has no state.
@@ -154,6 +154,10 @@ impl Customer {
         if let Some(erasure_state) = &self.erasure_state {
             tombstone.kept.add(erasure_state.retained());
         }
+        let own = (!self.id.is_sign_up()).then_some(&*state.profile);
+        for profile in own.into_iter().chain(state.identity.handover().map(|handover| &handover.profile)) {
+            invariants::erasure_keeps_opt_outs(profile, &tombstone.kept);
+        }
         // Removing input 1 is enough to make the customer count as absent. A customer who was already erased has no
         // rows to remove.
         let history_removed = if self.is_erased() { 0..0 } else { 1..2 };
@@ -180,7 +184,7 @@ impl Customer {
             .members
             .keys()
             .map(|segment| SegmentMemberChange { segment: segment.clone(), entered: false });
-        Decision {
+        let decision = Decision {
             history_removed,
             requests: alias_erasure_requests(&self.id, &state.identity, &tombstone),
             records: state.enrolments.live.values().map(exited).collect(),
@@ -197,7 +201,9 @@ impl Customer {
                 .collect(),
             outbox: state.ledger.pending().map(|send| OutboxChange::Withdraw(send.id)).collect(),
             ..empty_decision(environment.at, CommandResponse::Erased(Box::new(tombstone)), 0)
-        }
+        };
+        invariants::erasure_leaves_nothing(self, &decision);
+        decision
     }
 }
 

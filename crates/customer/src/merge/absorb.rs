@@ -10,6 +10,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, SendState};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
+use jiff::Timestamp;
 
 use super::{MergeBatch, MergeStep, claim, enrolments, profile, seal};
 use crate::commands::ingest;
@@ -18,7 +19,9 @@ use crate::profile::addresses::address_hash;
 use crate::steps::emit;
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
-use crate::{CommandResponse, HistoryInput, MergeCause, MergeClaim, MergeHandover, OutboxChange, SegmentMemberChange};
+use crate::{
+    CommandResponse, HistoryInput, MergeCause, MergeClaim, MergeHandover, OutboxChange, SegmentMemberChange, invariants,
+};
 
 pub(super) fn run(turn: &mut Turn<'_>, batch: MergeBatch) -> Result<CommandResponse, AbortReason> {
     let MergeBatch { secondary, is_first, events, state, .. } = batch;
@@ -85,6 +88,7 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     identity.aliases.extend(state.aliases.iter().cloned().chain([MergeClaim { at: turn.at, ..claim }]));
 
     profile::absorb(turn, &state.profile, secondary.is_visitor());
+    invariants::opt_outs_survive(&state.profile, &turn.state.profile);
     absorb_sends(turn, state);
     if let Some(theirs) = state.enrolments.conversation.clone() {
         crate::conversation::absorb(turn, *theirs);
@@ -96,7 +100,12 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     if !is_live {
         turn.internal_inputs.truncate(queued_before);
     }
+    let our_orders = turn.state.enrolments.analytics.orders.clone();
     enrolments::absorb(turn, &secondary, state);
+    let retained_from = turn.at.checked_sub(turn.environment.settings.history_retention).unwrap_or(Timestamp::MIN);
+    for orders in [&our_orders, &state.enrolments.analytics.orders] {
+        invariants::orders_survive(orders, &turn.state.enrolments.analytics.orders, retained_from);
+    }
     if state.version < turn.current.version {
         // Documents were published while these enrolments were in transit, so they have not adopted them.
         let withdrawn = withdrawal::withdraw_entries(turn);

@@ -17,9 +17,9 @@ use baton_stats::UnvaluedReason;
 
 use super::goals::{GoalSignal, goal_value, is_watching};
 use super::patterns::as_key;
-use crate::CountedOrder;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
+use crate::{CountedOrder, invariants};
 
 /// How much of an order is refunded.
 #[derive(Clone, Copy)]
@@ -146,7 +146,11 @@ pub(super) fn find_refund(
     let lacks_value = is_refund
         && refund.value.as_ref().is_some_and(|value| goal_value(turn.value(value, view(event)).as_ref()).is_none());
     let version = turn.state.enrolments.analytics.version_of(order).unwrap_or(turn.current.version);
-    (share > 0.0).then(|| (Arc::clone(order), RefundShare { share, lacks_value, version }))
+    (share > 0.0).then(|| {
+        // An order that arrives after its refunds takes all of them at once.
+        invariants::refund_fits_order(share, if is_refund { earlier } else { 0.0 });
+        (Arc::clone(order), RefundShare { share, lacks_value, version })
+    })
 }
 
 fn is_order(turn: &mut Turn<'_>, revenue: &Revenue, event: &StoredEvent) -> bool {

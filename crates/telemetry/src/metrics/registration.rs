@@ -64,6 +64,7 @@ impl Metrics {
         seconds(r, "delivery", "Duration of one delivery attempt", self.delivery.clone());
         let violations = self.wake_source_violations.clone();
         r.register("wake_source_violations", "Enrolments found with nothing that can ever resume them", violations);
+        r.register("failed_decisions", "Decisions that panicked or broke an invariant", self.failed_decisions.clone());
         let put_back = self.disk_rollbacks.clone();
         r.register("disks_put_back", "Times this node started from an older disk than its peers last saw", put_back);
     }

@@ -36,6 +36,7 @@ fn populated_metrics() -> Metrics {
     metrics.delivery.observe(0.1);
     metrics.set_timers_due(ShardId(3), 4);
     metrics.wake_source_violations.inc();
+    metrics.failed_decisions.inc();
     metrics.rules.set_failing("segment buyers", true);
     metrics.disk_rollbacks.inc();
     metrics.call("CustomerService/Get", "not_found", 0.002);
@@ -411,6 +412,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 78] = [
         "Enrolments found with nothing that can ever resume them.",
         "wake_source_violations_total 1",
     ),
+    ("failed_decisions", "counter", "", "Decisions that panicked or broke an invariant.", "failed_decisions_total 1"),
     (
         "disks_put_back",
         "counter",
