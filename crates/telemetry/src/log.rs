@@ -1,6 +1,5 @@
 //! Writes `tracing` logs to standard error. Standard output is reserved for the results of commands.
 
-mod moved_targets;
 mod panics;
 mod recent;
 mod repeats;
@@ -10,7 +9,6 @@ use tracing_subscriber::fmt::{MakeWriter, layer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::{EnvFilter, Layer, registry};
 
-use self::moved_targets::with_moved_targets;
 pub use self::panics::redact_panics;
 use self::recent::RECENT;
 pub use self::recent::recent;
@@ -79,7 +77,7 @@ where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     let filter = EnvFilter::builder()
-        .parse(with_moved_targets(&config.filter))
+        .parse(&config.filter)
         .map_err(|source| LogError::Filter { filter: config.filter.clone(), source })?;
     let kept = layer().json().flatten_event(true).with_span_list(false).with_writer(&RECENT);
     // Drop lines that cannot be written. Reporting the failure on standard error would panic if that is full, and kill

@@ -47,31 +47,6 @@ fn the_filter_chooses_by_module_and_level() {
 }
 
 #[test]
-fn a_filter_with_the_targets_of_an_earlier_release_selects_the_same_messages() {
-    let log = || {
-        tracing::debug!(target: "baton_node::birth::waiting", "birth");
-        tracing::debug!(target: "baton_node::certificates", "certificates");
-        tracing::debug!(target: "baton_control::system", "system");
-        tracing::debug!(target: "baton_control::system::joining", "joining");
-        tracing::debug!(target: "baton_api::cluster::check", "check");
-        tracing::debug!(target: "baton_actors::shard", "shard");
-    };
-    for (filter, expected) in [
-        ("info,baton_node=debug", "birth certificates system joining check"),
-        ("baton_node::system", "system joining"),
-        ("baton_node::system::joining=debug,baton_node::gateway=debug", "joining check"),
-        ("baton_node::access=debug", "certificates"),
-        ("baton_node::system=info,baton_node=debug", "birth certificates check"),
-        ("debug,baton_node=info", "shard"),
-        ("baton=debug,baton_node=info,baton_control=debug", "system joining shard"),
-    ] {
-        let text = logged_by(filter, LogFormat::Text, log);
-        let messages: Vec<_> = text.lines().filter_map(|line| line.rsplit(' ').next()).collect();
-        assert_eq!(messages.join(" "), expected, "{filter}");
-    }
-}
-
-#[test]
 fn repeated_error_is_logged_once_for_all_subjects() {
     let text = logged_by("info", LogFormat::Text, || {
         for shard in 0..12 {
