@@ -37,5 +37,5 @@ pub struct EventsPage;
 
 /// The same program as it was released compiles unchanged.
 #[cfg(doctest)]
-#[doc = include_str!("../compatibility/client-0.2.0.md")]
+#[doc = include_str!("../compatibility/client-0.4.0.md")]
 pub struct ReleasedClient;

@@ -15,11 +15,3 @@ pub use browser::{BrowserKeySettings, ParseOriginError, SigningSecret, WebOrigin
 pub use keyring::{ApiKey, KEY_PREFIX, KeyHash, Keyring, KeyringError};
 pub use method::{AccessRequirement, MethodAccess};
 pub use role::{ParseRoleError, Role};
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `MethodAccess`")]
-pub type Method = MethodAccess;
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `AccessRequirement`")]
-pub type Need = AccessRequirement;

@@ -28,7 +28,3 @@ impl AttemptSummary {
     /// has to decide.
     pub const REPORTED_MAX: usize = 100;
 }
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `AttemptSummary`")]
-pub type Attempted = AttemptSummary;

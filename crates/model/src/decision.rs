@@ -262,7 +262,3 @@ pub struct CheckRecord {
     /// The evaluation of the check's rule, if it has one.
     pub explain: Option<RuleExplanation>,
 }
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `CheckRecord`")]
-pub type Check = CheckRecord;

@@ -103,7 +103,3 @@ impl fmt::Display for OperandMismatch {
         }
     }
 }
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `RuleExplanation`")]
-pub type Explain = RuleExplanation;

@@ -70,7 +70,3 @@ pub mod time;
 pub mod tracking;
 pub mod value;
 pub mod weekdays;
-
-// Programs written against `baton-wire` 0.2.0 use this path.
-#[doc(hidden)]
-pub use attempt_summary as attempted;

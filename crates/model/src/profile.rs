@@ -235,11 +235,3 @@ impl Profile {
         weight(&self.traits) + facts * 64 + devices + tickets
     }
 }
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `StatedFact`")]
-pub type Stated<T> = StatedFact<T>;
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `SendingPause`")]
-pub type Pause = SendingPause;

@@ -395,7 +395,3 @@ impl OutboundMessage {
         )
     }
 }
-
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `OutboundMessage`")]
-pub type Send = OutboundMessage;

@@ -386,9 +386,5 @@ impl SuppressionRecord {
     }
 }
 
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `SuppressionRecord`")]
-pub type Record = SuppressionRecord;
-
 #[cfg(test)]
 mod tests;

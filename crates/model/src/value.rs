@@ -170,10 +170,6 @@ impl Serialize for Value {
     }
 }
 
-/// The name under which programs written against `baton-wire` 0.2.0 know this type.
-#[deprecated(note = "use `EncodedFields`")]
-pub type Packed = EncodedFields;
-
 #[cfg(test)]
 mod tests {
     use super::*;

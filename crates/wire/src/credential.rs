@@ -1,11 +1,6 @@
 //! Reads the credential from a record's `by` field. `ada (key deploy)` is a caller who gave the name `ada` and
 //! authenticated with the API key `deploy`.
 
-/// A credential, such as `key deploy`.
-#[derive(Debug, Clone)]
-#[deprecated(note = "a node adds the credential itself; use `principal` to read it")]
-pub struct Credential(pub String);
-
 /// Returns the API key or login in `by`, such as `key deploy` or `user ada@shop.example`, or else `by` itself.
 pub fn principal(by: &str) -> &str {
     let credential = by.strip_suffix(')').and_then(|rest| rest.rsplit_once('(')).map(|(_, credential)| credential);
