@@ -166,14 +166,14 @@ async fn one_click_unsubscribes_but_a_get_or_altered_link_does_not() {
     // The link also survives a backup and restore.
     let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("backup").display().to_string();
-    assert!(node.command(&["cluster", "backup", &backup]).await.status.success());
+    assert!(node.command(&["backup", &backup]).await.status.success());
     let restored = NodeProcess::start_with(&sections).await;
     assert_eq!(
         get(public_address(&log(&restored)), link).await.unwrap().status,
         404,
         "another cluster has another key"
     );
-    let output = restored.command(&["cluster", "restore", &backup]).await;
+    let output = restored.command(&["restore", &backup]).await;
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let done = eventually("the link works", async || {
         let done = post(public_address(&log(&restored)), link, "shown=news&topic=news&wish=ticked").await;

@@ -4,7 +4,7 @@
 mod disaster;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
@@ -29,8 +29,9 @@ const EVENTS: usize = 5;
 #[tokio::test(flavor = "multi_thread")]
 async fn restored_cluster_has_the_same_data_and_continues_under_load() {
     let directory = tempfile::tempdir().unwrap();
-    let backup = directory.path().join("first");
-    back_up(&backup).await;
+    let first = directory.path().join("first");
+    back_up(&first).await;
+    let backup = only_backup(&first);
 
     let _turn = lock_cluster_tests().await;
     let kept = sink().await;
@@ -39,16 +40,17 @@ async fn restored_cluster_has_the_same_data_and_continues_under_load() {
 
     // Without its documents no shard decides, so that each can be compared as it was restored.
     restore_parts(&client, &backup, false).await;
-    let copy = directory.path().join("second");
-    run_cli(&format!("baton cluster backup {}", copy.display()), &endpoint).await;
+    let second = directory.path().join("second");
+    run_cli(&format!("baton backup {}", second.display()), &endpoint).await;
+    let copy = only_backup(&second);
     assert_eq!(shard_checksums(&copy), shard_checksums(&backup));
     let mut newer = manifest(&copy);
     newer["rows_format"] = json!(99);
     std::fs::write(copy.join("manifest.json"), newer.to_string()).unwrap();
-    let output = run_cli(&format!("baton cluster restore {}", copy.display()), &endpoint).await;
+    let output = run_cli(&format!("baton restore {}", copy.display()), &endpoint).await;
     assert!(output.starts_with("error: the backup needs data format 99, but the cluster uses"), "{output}");
 
-    let restore = format!("baton cluster restore {}", backup.display());
+    let restore = format!("baton restore {}", backup.display());
     let output = run_cli(&restore, &endpoint).await;
     assert!(output.contains(&format!("restored {SHARDS} shards and the documents (")), "{output}");
     assert!(output.contains("; all shards have a leader\n"), "{output}");
@@ -89,7 +91,7 @@ async fn survivor_of_a_lost_quorum_is_restored_into_a_new_cluster_under_load() {
     for node in fixture.cluster.nodes_mut().iter_mut().filter(|node| node.endpoint() != endpoint) {
         node.kill().await.unwrap();
     }
-    let back_up = |id: &str| format!("baton cluster backup {} --survivors-of {id}", backup.display());
+    let back_up = |id: &str| format!("baton backup {} --survivors-of {id}", backup.display());
     let output = run_cli(&back_up("another"), &endpoint).await;
     let reason = "error: --survivors-of does not match the id of this cluster; no backup was taken";
     assert!(output.starts_with(reason), "{output}");
@@ -102,7 +104,7 @@ async fn survivor_of_a_lost_quorum_is_restored_into_a_new_cluster_under_load() {
     let _turn = lock_cluster_tests().await;
     let (mut cluster, client) = new_cluster(1, &kept).await;
     let endpoint = cluster.endpoints()[0].clone();
-    let output = run_cli(&format!("baton cluster restore {}", backup.display()), &endpoint).await;
+    let output = run_cli(&format!("baton restore {}", backup.display()), &endpoint).await;
     assert!(output.contains(&format!("restored {SHARDS} shards and the documents (")), "{output}");
     assert!(output.contains("; all shards have a leader\n"), "{output}");
     let output = run_cli("baton cluster kill-switch", &endpoint).await;
@@ -132,13 +134,17 @@ async fn back_up(directory: &Path) {
     let taken = fixture.phase("a backup is taken", async |fixture| {
         let answers = fixture.client.ingest(events()).await;
         assert!(answers.iter().all(|answer| matches!(answer, Answer::Accepted(_))), "{answers:?}");
-        let output =
-            run_cli(&format!("baton cluster backup {}", directory.display()), &fixture.cluster.endpoints()[0]).await;
+        let output = run_cli(&format!("baton backup {}", directory.display()), &fixture.cluster.endpoints()[0]).await;
         assert!(output.starts_with(&format!("backed up {SHARDS} shards and the documents (")), "{output}");
     });
     let taken = taken.await;
     assert!(taken.failures.is_empty(), "calls failed: {:?}", taken.failures);
     fixture.finish().await;
+}
+
+/// Returns the directory of the one backup in `location`.
+fn only_backup(location: &Path) -> PathBuf {
+    std::fs::read_dir(location).unwrap().next().unwrap().unwrap().path()
 }
 
 /// Restores only the documents if `documents` is set, and everything else otherwise.

@@ -36,7 +36,7 @@ async fn a_node_without_a_quorum_is_soon_not_ready_and_says_why() {
     let endpoint = cluster.node(1).endpoint();
     let directory = cluster.directory().join("backup");
     let requested_at = Instant::now();
-    let output = run_cli(&format!("(baton cluster backup {}; echo exit $?)", directory.display()), &endpoint).await;
+    let output = run_cli(&format!("(baton backup {}; echo exit $?)", directory.display()), &endpoint).await;
     assert!(output.contains(&format!("{SHARDS} of {SHARDS} shards have no leader and cannot be read")), "{output}");
     assert!(output.contains("--survivors-of") && output.ends_with("exit 5\n"), "{output}");
     assert!(requested_at.elapsed() < Duration::from_secs(15) && !directory.exists(), "{:?}", requested_at.elapsed());

@@ -16,8 +16,7 @@ pub(crate) const CERTIFICATES: &str = "certs";
 pub(crate) async fn create_certificates(config: &mut LocalClusterConfig, directory: &Path) -> Result<(), String> {
     let directory =
         std::path::absolute(directory.join(CERTIFICATES)).map_err(|error| error.to_string())?.display().to_string();
-    // Earlier releases know `cert ca` only by this name.
-    run_baton(config, &["cert", "authority", "--dir", &directory]).await?;
+    run_baton(config, &["cert", "ca", "--dir", &directory]).await?;
     for number in 1..=config.nodes {
         let section =
             run_baton(config, &["cert", "node", &format!("node-{number}"), "localhost,127.0.0.1", "--dir", &directory])

@@ -175,30 +175,18 @@ mod tests {
     }
 
     #[test]
-    fn old_names_are_hidden_aliases() {
-        let renamed = [
-            ("cluster @ --force", "close", "secure"),
-            ("cert @", "authority", "ca"),
-            ("backup /backups @ 2", "--at-once", "--concurrency"),
-            ("restore /backups @ 2", "--at-once", "--concurrency"),
-            ("cluster throttle @ 2", "--moves-at-once", "--max-concurrent-moves"),
-            ("cluster throttle @ 10m", "--patience", "--down-after"),
-            ("cluster settings @ UTC", "--fallback-zone", "--fallback-time-zone"),
-            ("bench soak @ 15", "--kill-each", "--kill-every"),
-            ("bench soak @ 20", "--events-each", "--events-per-customer"),
-            ("provider test chat --to 1 @ shipped --language de", "--held", "--provider-template"),
-            ("approval list @ ada", "--who", "--assignee"),
-            ("template send-test hello --customer c --to a@example.com @", "--with-holes", "--allow-missing"),
-        ];
-        for (line, old, new) in renamed {
-            let (before, after) = line.split_once(" @").unwrap();
-            let parse = |name: &str| BatonCli::try_parse_from(format!("baton {before} {name}{after}").split(' '));
-            assert_eq!(format!("{:?}", parse(old).unwrap()), format!("{:?}", parse(new).unwrap()));
-
-            let help = parse("--help").unwrap_err().to_string();
-            let is_listed = |name: &str| help.lines().any(|entry| entry.split_whitespace().next() == Some(name));
-            assert!(is_listed(new) && !is_listed(old), "{new}: {help}");
+    fn help_shows_every_command_and_every_name_of_a_flag() {
+        fn check(command: &clap::Command) {
+            let name = command.get_name();
+            assert!(!command.is_hide_set() && command.get_aliases().next().is_none(), "{name}");
+            for flag in command.get_arguments() {
+                assert_eq!(flag.get_aliases().unwrap_or_default(), [""; 0], "{name} {flag}");
+            }
+            command.get_subcommands().for_each(check);
         }
+        let mut program = BatonCli::command();
+        program.build();
+        check(&program);
     }
 
     #[test]

@@ -168,7 +168,6 @@ pub struct SoakLoad {
     /// Approximate number of events for a customer before a new customer replaces them
     #[arg(
         long = "events-per-customer",
-        alias = "events-each",
         value_name = "COUNT",
         default_value_t = 100,
         value_parser = clap::value_parser!(u64).range(1..)
@@ -180,7 +179,6 @@ pub struct SoakLoad {
     /// Interval between node kills
     #[arg(
         long = "kill-every",
-        alias = "kill-each",
         value_name = "SECONDS",
         default_value_t = 60,
         value_parser = clap::value_parser!(u64).range(5..)

@@ -14,8 +14,7 @@ fn shard_of(id: &str) -> usize {
 }
 
 async fn back_up(fixture: &CustomerFixture, name: &str) -> PathBuf {
-    fixture.run(&format!("cluster backup {}", fixture.file(name))).await;
-    fixture.file(name).into()
+    text(&fixture.json(&format!("backup {}", fixture.file(name))).await["place"]).into()
 }
 
 /// Puts one shard of the older backup into the newer one.
@@ -45,7 +44,7 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
         splice(&before, &backup, shard_of(stale));
         for shard_count in [4, 3] {
             let new = CustomerFixture::configured(shard_count, FRIDAY, "").await;
-            new.run(&format!("cluster restore {}", backup.display())).await;
+            new.run(&format!("restore {}", backup.display())).await;
             new.settle().await;
             assert_eq!(new.sent(), [format!("{user}: Reminder")], "{stale} is stale, {shard_count} shards");
             assert_eq!(get(&new, VISITOR).await["customer_id"], user);

@@ -53,7 +53,7 @@ pub(crate) struct TestProviderArgs {
     #[arg(long, default_value = "transactional", value_parser = ["transactional", "service", "marketing"])]
     category: String,
     /// Template stored at the provider, to send instead of the text
-    #[arg(long = "provider-template", alias = "held", value_name = "NAME")]
+    #[arg(long = "provider-template", value_name = "NAME")]
     held: Option<String>,
     /// Language of the provider template
     #[arg(long, default_value = "en_US", requires = "held")]

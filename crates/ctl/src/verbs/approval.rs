@@ -25,7 +25,7 @@ pub enum ApprovalVerb {
 #[derive(Debug, clap::Args)]
 pub struct ListApprovalsArgs {
     /// Only requests assigned to this person or team
-    #[arg(long, alias = "who", value_name = "NAME", default_value = "", hide_default_value = true)]
+    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
     assignee: String,
     /// Only requests from this journey
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]

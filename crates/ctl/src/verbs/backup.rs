@@ -1,7 +1,7 @@
 //! `baton backup`
 
 pub(super) mod archive;
-pub(super) mod download;
+mod download;
 mod list;
 mod verify;
 
@@ -127,7 +127,7 @@ fn supplement_output(CompleteBackup { location, manifest }: &CompleteBackup) -> 
 }
 
 /// Builds the output for a finished backup. `deleted` names the older backups that were pruned.
-pub(super) fn backup_output(location: &StoreDirectory, taken: &BackupOutcome, deleted: &[String]) -> CommandOutput {
+fn backup_output(location: &StoreDirectory, taken: &BackupOutcome, deleted: &[String]) -> CommandOutput {
     let BackupOutcome { manifest, unchanged } = taken;
     let bytes = HumanBytes(manifest.bytes());
     let address = location.address();

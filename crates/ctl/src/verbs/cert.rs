@@ -20,7 +20,6 @@ pub enum CertVerb {
     ///
     /// Writes the certificate `ca.pem`, which nodes and clients need, and the private key `ca.key`, which must stay
     /// secret.
-    #[command(alias = "authority")]
     Ca(CreateCaArgs),
     /// Create or renew a node certificate
     ///

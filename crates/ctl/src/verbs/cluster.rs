@@ -3,7 +3,6 @@
 mod advance_clock;
 mod archive;
 mod audit;
-mod backup;
 mod balancer;
 mod catch_up;
 mod check;
@@ -29,7 +28,6 @@ mod wait;
 
 use baton_wire::pb::admin::v1 as admin;
 
-use super::restore::RestoreArgs;
 use crate::{CliError, ClusterConnection, CommandOutput, ProcessEnv};
 
 /// Initialise, inspect and manage a cluster.
@@ -44,7 +42,6 @@ pub enum ClusterVerb {
     /// Require TLS and an API key from clients, and certificates from nodes
     ///
     /// If the cluster cannot be secured yet, the command lists the reasons.
-    #[command(alias = "close")]
     Secure(secure::ClusterSecureArgs),
     /// Show the status of nodes and shards
     Status,
@@ -125,12 +122,6 @@ pub enum ClusterVerb {
     /// Baton does this by itself before the deadline of each erasure. A scrub rewrites all customer data on every node.
     /// If one is already running, it starts again.
     Scrub(scrub::ClusterScrubArgs),
-    /// Back up like `baton backup`, but directly into the given directory
-    #[command(hide = true)]
-    Backup(backup::ClusterBackupArgs),
-    /// Restore a backup, like `baton restore`
-    #[command(hide = true)]
-    Restore(RestoreArgs),
     /// Show the audit log of changes by operators and the balancer
     ///
     /// The newest entries come first. Refused requests are included.
@@ -178,8 +169,6 @@ impl ClusterVerb {
             Self::KillSwitch(verb) => verb.run(connection).await,
             Self::CatchUp(verb) => verb.run(connection).await,
             Self::Scrub(verb) => verb.run(connection).await,
-            Self::Backup(verb) => verb.run(connection, process_env).await,
-            Self::Restore(verb) => verb.run(connection, process_env).await,
             Self::Audit(verb) => verb.run(connection).await,
             Self::AdvanceClock(verb) => verb.run(connection).await,
         }

@@ -49,7 +49,7 @@ pub struct RestoreArgs {
     #[arg(value_name = "LOCATION")]
     place: StoreAddress,
     /// Number of shards to restore in parallel
-    #[arg(long = "concurrency", alias = "at-once", value_name = "COUNT", default_value = "4")]
+    #[arg(long = "concurrency", value_name = "COUNT", default_value = "4")]
     at_once: NonZeroUsize,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]

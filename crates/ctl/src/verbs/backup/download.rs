@@ -41,7 +41,7 @@ const NO_QUORUM: &str = "bring the unreachable nodes back and run the command ag
 #[derive(Debug, clap::Args)]
 pub(crate) struct DownloadArgs {
     /// Number of shards to read in parallel
-    #[arg(long = "concurrency", alias = "at-once", value_name = "COUNT", default_value = "4")]
+    #[arg(long = "concurrency", value_name = "COUNT", default_value = "4")]
     at_once: NonZeroUsize,
     /// Id of this cluster, to confirm that shards which permanently lost their quorum are read from a surviving replica
     ///

@@ -52,7 +52,7 @@ impl ResumeBalancerArgs {
 #[derive(Debug, clap::Args)]
 pub struct ClusterThrottleArgs {
     /// Maximum number of shards whose replicas move at the same time
-    #[arg(long = "max-concurrent-moves", alias = "moves-at-once", value_name = "COUNT")]
+    #[arg(long = "max-concurrent-moves", value_name = "COUNT")]
     moves_at_once: Option<u32>,
     /// Maximum number of replicas that move to or from one node at the same time
     #[arg(long, value_name = "COUNT")]
@@ -61,7 +61,7 @@ pub struct ClusterThrottleArgs {
     #[arg(long, value_name = "MIB")]
     snapshot_mib_per_second: Option<u32>,
     /// Time for which a node may be unreachable, or the cluster unbalanced, before replicas move, such as `10m`
-    #[arg(long = "down-after", alias = "patience", value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long = "down-after", value_name = "DURATION", value_parser = parse_duration)]
     down_after: Option<SignedDuration>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]

@@ -14,7 +14,7 @@ const DAY_MS: i64 = 24 * HOUR_MS;
 #[derive(Debug, clap::Args)]
 pub struct ClusterSettingsArgs {
     /// Time zone for customers whose time zone is unknown, such as `Europe/Berlin`
-    #[arg(long = "fallback-time-zone", alias = "fallback-zone", value_name = "TIME_ZONE")]
+    #[arg(long = "fallback-time-zone", value_name = "TIME_ZONE")]
     fallback_zone: Option<String>,
     /// Age in hours after which an event no longer triggers anything
     #[arg(long, value_name = "HOURS", value_parser = hours)]

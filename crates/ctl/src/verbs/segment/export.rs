@@ -23,7 +23,7 @@ pub struct ExportSegmentArgs {
     /// File to write, ending in `.csv` or `.jsonl`; it is readable only by you, and appears only when it is complete
     file: PathBuf,
     /// Traits to include, such as `email,address.city`
-    #[arg(short, long = "trait", alias = "traits", value_name = "NAME", value_delimiter = ',')]
+    #[arg(short, long = "trait", value_name = "NAME", value_delimiter = ',')]
     traits: Vec<String>,
     /// Leave out the fields that say which messages each member may get
     #[arg(long)]

@@ -37,7 +37,7 @@ pub(super) struct TemplateRenderArgs {
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     step: String,
     /// Variable that overrides the step's value, such as `code=WELCOME`
-    #[arg(long = "var", alias = "vars", value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(long = "var", value_name = "NAME=VALUE", value_parser = pair)]
     vars: Vec<(String, Value)>,
     /// Field of `context`, such as `cart_id=c-7`
     #[arg(long, value_name = "NAME=VALUE", value_parser = pair)]

@@ -16,7 +16,7 @@ pub struct SendTestArgs {
     #[arg(long, value_name = "ADDRESS")]
     to: String,
     /// Send the message even if values are missing; their names appear in their place
-    #[arg(long, alias = "with-holes")]
+    #[arg(long)]
     allow_missing: bool,
     /// Your name, for the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
