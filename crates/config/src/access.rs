@@ -22,7 +22,7 @@ pub struct TlsConfig {
     /// Its private key.
     pub key: Option<PathBuf>,
     /// The certificate authorities (CAs) that sign the certificates of nodes.
-    #[serde(rename(deserialize = "ca"))]
+    #[serde(rename = "ca")]
     pub authority: Option<PathBuf>,
 }
 

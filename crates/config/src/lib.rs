@@ -10,7 +10,6 @@
 
 mod access;
 pub mod address;
-mod aliases;
 mod archive;
 pub mod check;
 mod delivery;
@@ -115,7 +114,7 @@ pub struct ClusterConfig {
     /// afterwards.
     pub shard_count: u32,
     /// The IANA time zone of customers whose own is unknown.
-    #[serde(rename(deserialize = "fallback_time_zone"))]
+    #[serde(rename = "fallback_time_zone")]
     pub fallback_zone: String,
     /// An event older than this updates the customer but triggers nothing.
     pub trigger_max_age_hours: u32,

@@ -8,7 +8,7 @@ use super::check::check;
 use super::error::NodeConfigError;
 use super::raw_value::{RawData, RawValue, ValueOrigin};
 use super::reader::read;
-use super::{Config, aliases, environment, file, secret_files, warnings};
+use super::{Config, environment, file, secret_files, warnings};
 
 /// A configuration with the origin of each value.
 #[derive(Debug, Clone)]
@@ -48,14 +48,13 @@ impl LoadedConfig {
     }
 
     pub(super) fn from_layers(
-        base: RawValue,
+        mut raw: RawValue,
         environment: RawValue,
         flags: &[(&str, Value)],
     ) -> Result<Self, NodeConfigError> {
-        let mut raw = aliases::resolve(base)?;
-        raw.merge(aliases::resolve(environment)?);
+        raw.merge(environment);
         for (key, value) in flags {
-            raw.merge(aliases::resolve(RawValue::from_json(value, &ValueOrigin::Flag).nested_under(key))?);
+            raw.merge(RawValue::from_json(value, &ValueOrigin::Flag).nested_under(key));
         }
         secret_files::read(&mut raw, secret_files::credentials_directory().as_deref())?;
         let mut config: Config = read(&raw)?;
@@ -105,8 +104,7 @@ impl LoadedConfig {
 
     /// Where the value of `key` came from.
     fn source(&self, key: &str) -> String {
-        let raw = self.raw.find(key).or_else(|| self.raw.find(&aliases::standard_name(key)?));
-        match raw.map(|raw| &raw.origin) {
+        match self.raw.find(key).map(|raw| &raw.origin) {
             Some(ValueOrigin::File { path, .. } | ValueOrigin::SecretFile { path }) => path.display().to_string(),
             Some(ValueOrigin::Environment { .. }) => "environment".to_owned(),
             Some(ValueOrigin::Flag) => "flag".to_owned(),

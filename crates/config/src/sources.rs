@@ -46,7 +46,7 @@ pub struct ConnectionConfig {
     #[serde(default)]
     pub security: BrokerSecurity,
     /// A PEM file with the CAs to trust instead of the system's.
-    #[serde(rename(deserialize = "ca"))]
+    #[serde(rename = "ca")]
     pub authority: Option<PathBuf>,
     /// A PEM file with Baton's client certificate. Requires `key`.
     pub certificate: Option<PathBuf>,

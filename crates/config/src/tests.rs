@@ -5,7 +5,6 @@ use std::io::Write;
 
 use serde_json::Value;
 
-use super::aliases::{ALIASES, standard_name};
 use super::{ChannelConfig, Config, LoadedConfig};
 
 const PAGE: &str = include_str!("../../../docs/reference/configuration.md");
@@ -57,14 +56,11 @@ fn provider(kind: &str, keys: &[&str]) -> String {
 
 /// Compares keys and defaults of the code with those of the rows below some headings.
 fn compare(code: &BTreeSet<(String, String)>, is_selected: impl Fn(&DocumentedKey) -> bool) {
-    // The page documents the standard name of a key that has two.
-    let name = |key: &String| standard_name(key).unwrap_or_else(|| key.clone());
-    let code: BTreeSet<_> = code.iter().map(|(key, default)| (name(key), default.clone())).collect();
     // If a key is listed twice, the later default wins.
     let page: BTreeMap<_, _> = rows().into_iter().filter(is_selected).map(|row| (row.key, row.default)).collect();
     let page: BTreeSet<_> = page.into_iter().map(|(key, default)| (key.to_owned(), default.to_owned())).collect();
     let missing: Vec<_> = code.difference(&page).collect();
-    let unknown: Vec<_> = page.difference(&code).collect();
+    let unknown: Vec<_> = page.difference(code).collect();
     assert!(missing.is_empty() && unknown.is_empty(), "the page lacks {missing:?}, the code does not know {unknown:?}");
 }
 
@@ -89,8 +85,7 @@ fn no_released_key_has_gone() {
     let name = |row: DocumentedKey| {
         if row.key.contains('.') { row.key.to_owned() } else { format!("{}: {}", row.heading, row.key) }
     };
-    let aliases = ALIASES.map(|(table, old, _)| format!("{table}.{old}"));
-    baton_testkit::released::assert_still_offered("configuration.txt", rows().into_iter().map(name).chain(aliases));
+    baton_testkit::released::assert_still_offered("configuration.txt", rows().into_iter().map(name));
 }
 
 #[test]

@@ -154,7 +154,7 @@ fn settings(config: &Config, secrets: &[(&[&str], &str)]) -> anyhow::Result<Tabl
     // The launcher assigns each node's addresses and directories itself.
     let sections = ["actors", "clock", "delivery", "sources", "telemetry"];
     let mut settings = select(&all, &sections);
-    let shared = ["merge", "history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_zone"];
+    let shared = ["merge", "history_days", "records_days", "dedup_days", "trigger_max_age_hours", "fallback_time_zone"];
     if let Some(url) = &config.public.url {
         let url = Table::from_iter([("url".to_owned(), Value::String(url.clone()))]);
         settings.insert("public".to_owned(), Value::Table(url));

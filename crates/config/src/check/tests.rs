@@ -16,7 +16,7 @@ const SMTP: &str = "[delivery.providers.relay]\ntype = \"smtp\"\nhost = \"h\"\nf
 fn range_errors_name_the_key_and_the_expected_value() {
     let table = [
         ("[cluster]\nshard_count = 0", "cluster.shard_count is 0: expected a value from 1 to 4096"),
-        ("[cluster]\nfallback_zone = \"Mars/Base\"", "expected an IANA time zone"),
+        ("[cluster]\nfallback_time_zone = \"Mars/Base\"", "expected an IANA time zone"),
         ("[cluster]\nid = \"x\"", "32 hexadecimal digits"),
         ("[cluster]\ntrigger_max_age_hours = 0", "cluster.trigger_max_age_hours is 0: expected a value from 1 to"),
         ("[cluster]\nhistory_days = 0", "cluster.history_days is 0: expected a value from 1 to 3660"),

@@ -100,50 +100,34 @@ fn values_are_parsed_by_the_type_of_their_key() {
     assert_eq!(load("[node]\nzone = 1\ncapacity = '2'\n").unwrap().config.node.zone, "1");
 }
 
-/// For each key with two names: a file that ends in its table, the table, the old name and the standard name.
-const ALIASED: [(&str, &str, &str, &str); 3] = [
-    ("[cluster]\n", "cluster", "fallback_zone", "fallback_time_zone"),
-    ("[tls]\ncertificate = 'node.pem'\nkey = 'node.key'\n", "tls", "authority", "ca"),
-    ("[sources.connections.shop]\ntype = 'nats'\nservers = ['a:1']\n", "sources.connections.shop", "authority", "ca"),
-];
-
 #[test]
-fn both_names_of_a_key_work_in_every_layer_and_the_dump_shows_the_old_one() {
-    for (toml, table, old, standard) in ALIASED {
-        let row = |loaded: Result<LoadedConfig, String>| {
-            loaded.unwrap().rows().into_iter().find(|row| row.key == format!("{table}.{old}")).unwrap()
-        };
-        for in_file in [old, standard] {
-            // A time zone is also a valid path.
-            let toml = format!("{toml}{in_file} = 'Europe/Berlin'\n");
-            let from_file = row(load_with_environment(&toml, &[]));
-            assert_eq!(from_file.value, "\"Europe/Berlin\"");
-            assert!(from_file.source.starts_with(std::path::MAIN_SEPARATOR), "{from_file:?}");
-            for in_environment in [old, standard] {
-                let variable = format!("BATON__{table}__{in_environment}").replace('.', "__").to_uppercase();
-                let overridden = row(load_with_environment(&toml, &[(&variable, "Asia/Tokyo")]));
-                assert_eq!((overridden.value.as_str(), overridden.source.as_str()), ("\"Asia/Tokyo\"", "environment"));
-            }
-        }
+fn the_dump_shows_a_key_under_the_name_that_sets_it_and_another_name_is_refused() {
+    for (toml, table, name, other) in [
+        ("[cluster]\n", "cluster", "fallback_time_zone", "fallback_zone"),
+        ("[tls]\ncertificate = 'node.pem'\nkey = 'node.key'\n", "tls", "ca", "authority"),
+        (
+            "[sources.connections.shop]\ntype = 'nats'\nservers = ['a:1']\n",
+            "sources.connections.shop",
+            "ca",
+            "authority",
+        ),
+    ] {
+        // A time zone is also a valid path.
+        let load = |name: &str| load_with_environment(&format!("{toml}{name} = 'Europe/Berlin'\n"), &[]);
+        let row = load(name).unwrap().rows().into_iter().find(|row| row.key == format!("{table}.{name}")).unwrap();
+        assert_eq!(row.value, "\"Europe/Berlin\"");
+        assert!(row.source.starts_with(std::path::MAIN_SEPARATOR), "{row:?}");
+
+        let error = load(other).unwrap_err();
+        let (_, expected) = error.split_once(&format!("{table}.{other} is not a known configuration key")).unwrap();
+        assert!(expected.contains(&format!("`{name}`")), "{error}");
     }
 }
 
 #[test]
-fn both_names_of_a_key_in_one_layer_are_refused() {
-    for (toml, table, old, standard) in ALIASED {
-        let expected = format!("{table}.{old} is an alias of `{standard}`, which is also set (");
-        let in_file = load_with_environment(&format!("{toml}{old} = 'UTC'\n{standard} = 'UTC'\n"), &[]).unwrap_err();
-        assert!(in_file.contains(&expected), "{in_file}");
-        let [old, standard] = [old, standard].map(|name| format!("BATON__{table}__{name}").replace('.', "__"));
-        let in_environment = load_with_environment(toml, &[(&old, "UTC"), (&standard, "UTC")]).unwrap_err();
-        assert_eq!(in_environment, format!("{old}: {expected}{standard}): remove one"));
-    }
-}
-
-#[test]
-fn errors_use_the_standard_name_of_a_key() {
+fn errors_use_the_documented_name_of_a_key() {
     for (toml, expected) in [
-        ("[cluster]\nfallback_zone = 'Mars/Base'\n", ":2: cluster.fallback_time_zone is Mars/Base"),
+        ("[cluster]\nfallback_time_zone = 'Mars/Base'\n", ":2: cluster.fallback_time_zone is Mars/Base"),
         ("[cluster]\nfallback_timezone = 'UTC'\n", "expected `fallback_time_zone`"),
         ("[tls]\ncertificate = 'node.pem'\nkey = 'node.key'\n", "tls.ca is missing"),
     ] {
