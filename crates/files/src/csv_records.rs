@@ -15,9 +15,6 @@ const RECORD_BYTES_MAX: usize = 1024 * 1024;
 pub(super) struct CsvRecord {
     /// Its first line, from 1.
     pub(super) line: u64,
-    /// The line as the `csv` crate counts it, from which legacy message ids derive: one more than the preceding line
-    /// feeds. It omits those of empty lines just before the record and, with CRLF, the last one.
-    pub(super) legacy_line: u64,
     text: Vec<u8>,
     ends: Vec<usize>,
 }
@@ -47,14 +44,12 @@ pub(super) struct CsvReader<R> {
     /// The lines that an unterminated quote consumed. They are read again before further input.
     pushback: Cursor<Vec<u8>>,
     at: LinePosition,
-    next_legacy_line: u64,
 }
 
 /// How far a file is read.
 #[derive(Debug, Clone, Copy)]
 struct LinePosition {
     line: u64,
-    line_feeds: u64,
     is_after_return: bool,
 }
 
@@ -62,7 +57,6 @@ impl LinePosition {
     fn advance(&mut self, byte: u8) {
         let is_feed = byte == b'\n';
         self.line += u64::from(byte == b'\r' || (is_feed && !self.is_after_return));
-        self.line_feeds += u64::from(is_feed);
         self.is_after_return = byte == b'\r';
     }
 }
@@ -70,8 +64,8 @@ impl LinePosition {
 impl<R: BufRead> CsvReader<R> {
     /// Creates a reader at the start of the input.
     pub(super) fn new(reader: R, separator: u8) -> Self {
-        let at = LinePosition { line: 1, line_feeds: 0, is_after_return: false };
-        Self { reader, separator, pushback: Cursor::default(), at, next_legacy_line: 1 }
+        let at = LinePosition { line: 1, is_after_return: false };
+        Self { reader, separator, pushback: Cursor::default(), at }
     }
 
     /// Returns the error for the line with an unterminated quote, and rewinds to the next line.
@@ -94,7 +88,7 @@ impl<R: BufRead> Iterator for CsvReader<R> {
     type Item = Result<CsvRecord, ImportRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let mut draft = PartialRecord { legacy_line: self.next_legacy_line, ..PartialRecord::default() };
+        let mut draft = PartialRecord::default();
         loop {
             let has_pushback = self.pushback.fill_buf().is_ok_and(|text| !text.is_empty());
             let text = if has_pushback { self.pushback.fill_buf() } else { self.reader.fill_buf() };
@@ -116,10 +110,7 @@ impl<R: BufRead> Iterator for CsvReader<R> {
             }
             match step {
                 ParseStep::More if draft.text.len() <= RECORD_BYTES_MAX => {}
-                ParseStep::Complete => {
-                    self.next_legacy_line = self.at.line_feeds + 1;
-                    return Some(Ok(draft.finish()));
-                }
+                ParseStep::Complete => return Some(Ok(draft.finish())),
                 ParseStep::More if draft.state != State::Quoted || draft.after_line.is_none() => {
                     let message = format!("the row is longer than {RECORD_BYTES_MAX} bytes, so this is not a CSV file");
                     return Some(Err(ImportRowError { ends_file: true, ..ImportRowError::new(draft.line, message) }));
@@ -135,7 +126,6 @@ impl<R: BufRead> Iterator for CsvReader<R> {
 struct PartialRecord {
     state: State,
     line: u64,
-    legacy_line: u64,
     text: Vec<u8>,
     ends: Vec<usize>,
     /// The line on which the last quoted cell begins.
@@ -229,7 +219,7 @@ impl PartialRecord {
 
     fn finish(mut self) -> CsvRecord {
         self.ends.push(self.text.len());
-        CsvRecord { line: self.line, legacy_line: self.legacy_line, text: self.text, ends: self.ends }
+        CsvRecord { line: self.line, text: self.text, ends: self.ends }
     }
 }
 

@@ -4,12 +4,12 @@ use std::io::BufRead;
 use std::sync::Arc;
 
 use serde_json::Value;
-use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::cell::trimmed;
 use super::csv_records::{CsvReader, CsvRecord};
 use super::header::{self, TableHeader};
-use super::row::{ImportRowError, LegacyId, RawRow, RowData};
+use super::row::{ImportRowError, RawRow, RowData};
 
 /// The supported separators, the most common first.
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
@@ -106,15 +106,7 @@ impl CsvTable {
         };
         let cells = self.header.column_indexes.iter().map(cell).collect::<Result<_, _>>()?;
         let content = xxh3_64_with_seed(record.text(), record.len() as u64);
-        let legacy_id = (self.separator == b',')
-            .then(|| LegacyId { content_hash: xxh3_128(record.text()), line: record.legacy_line });
-        Ok(RawRow {
-            line: record.line,
-            bytes: record.text().len(),
-            data: RowData::Cells(cells),
-            content_hash: content,
-            legacy_id,
-        })
+        Ok(RawRow { line: record.line, bytes: record.text().len(), data: RowData::Cells(cells), content_hash: content })
     }
 }
 

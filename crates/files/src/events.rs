@@ -63,7 +63,6 @@ impl<'a> EventReader<'a> {
     fn event(&mut self, mut row: RawRow) -> Result<ImportedEvent, ImportRowError> {
         let line = row.line;
         let bytes = row.bytes;
-        let legacy_id = row.legacy_id;
         let options = &self.import.options;
         let as_written = if options.file.integer_ids {
             let as_written = row.clone();
@@ -73,10 +72,10 @@ impl<'a> EventReader<'a> {
             None
         };
         let mut event = self.import.event(row)?;
-        self.message_ids.assign(&mut event, legacy_id);
+        self.message_ids.assign(&mut event);
         // An event that was imported without `--integer-ids` must still be recognised as a duplicate.
         if let Some(mut former) = as_written.and_then(|row| self.import.event(row).ok()) {
-            self.message_ids_as_written.assign(&mut former, None);
+            self.message_ids_as_written.assign(&mut former);
             if former.message_id != event.message_id {
                 event.former_message_id = former.message_id;
             }

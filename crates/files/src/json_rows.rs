@@ -5,10 +5,10 @@ use std::io::BufRead;
 
 use baton_wire::segment;
 use serde_json::Value;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::json_splitter::{JsonSplitter, RawJsonValue};
-use super::row::{ImportRowError, LegacyId, RawRow, RowData};
+use super::row::{ImportRowError, RawRow, RowData};
 
 /// The most bytes that an error quotes of a value that is not an object.
 const SHOWN_BYTES_MAX: usize = 40;
@@ -45,13 +45,12 @@ impl<R: BufRead> Iterator for JsonRows<R> {
 
 /// The objects of one value.
 fn rows(text: &RawJsonValue) -> Result<VecDeque<RawRow>, ImportRowError> {
-    let RawJsonValue { line, bytes, is_line } = text;
+    let RawJsonValue { line, bytes, .. } = text;
     let value = serde_json::from_slice::<Value>(bytes).map_err(|error| parse_error(text, &error))?;
     let calls = segment::calls(value).map_err(|message| ImportRowError::new(*line, message))?;
     let content = xxh3_64(bytes.trim_ascii());
-    let legacy_id = (*is_line && calls.len() == 1).then(|| LegacyId { content_hash: xxh3_128(bytes), line: *line });
     let bytes = bytes.len() / calls.len().max(1);
-    let row = |object| RawRow { line: *line, bytes, data: RowData::Object(object), content_hash: content, legacy_id };
+    let row = |object| RawRow { line: *line, bytes, data: RowData::Object(object), content_hash: content };
     Ok(calls.into_iter().map(row).collect())
 }
 

@@ -10,7 +10,6 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::cell::trimmed;
 use super::occurrences::OccurrenceCounter;
-use super::row::LegacyId;
 
 /// Gives the events of one file their ids.
 pub(super) struct MessageIdGenerator {
@@ -22,8 +21,8 @@ impl MessageIdGenerator {
         Self { occurrences: OccurrenceCounter::new() }
     }
 
-    /// Assigns an id to an event that has none, and sets its legacy id as `former_message_id`.
-    pub(super) fn assign(&mut self, event: &mut pb::Event, legacy_id: Option<LegacyId>) {
+    /// Assigns an id to an event that has none.
+    pub(super) fn assign(&mut self, event: &mut pb::Event) {
         if !event.message_id.is_empty() {
             return;
         }
@@ -32,7 +31,6 @@ impl MessageIdGenerator {
             1 => format!("import-{hash:032x}"),
             count => format!("import-{hash:032x}.{count}"),
         };
-        event.former_message_id = legacy_id.map(LegacyId::id).unwrap_or_default();
     }
 }
 

@@ -13,25 +13,6 @@ pub struct RawRow {
     pub(super) data: RowData,
     /// A hash of its content, without the line ending.
     pub(super) content_hash: u64,
-    /// Its id under the legacy scheme, if the release with that scheme could read such a row.
-    pub(super) legacy_id: Option<LegacyId>,
-}
-
-/// The inputs of the line-based message ids that earlier releases derived. Nodes still know events from those imports
-/// by them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct LegacyId {
-    /// A hash of the line, or of all cells.
-    pub(super) content_hash: u128,
-    /// The line, as those releases counted it.
-    pub(super) line: u64,
-}
-
-impl LegacyId {
-    /// Formats the message id.
-    pub(super) fn id(self) -> String {
-        format!("import-{:032x}-{}", self.content_hash, self.line)
-    }
 }
 
 /// The content of a row.

@@ -43,7 +43,6 @@ fn format_rows(rows: Vec<Result<ImportedEvent, ImportRowError>>) -> Vec<String> 
     let format_row = |row: Result<ImportedEvent, ImportRowError>| match row {
         Ok(ImportedEvent { line, event, .. }) => {
             let derived = event.message_id.starts_with("import-");
-            let event = pb::Event { former_message_id: String::new(), ..event };
             let mut event = json::as_set(&event);
             if derived {
                 event["message_id"] = json!("derived");
@@ -307,14 +306,6 @@ fn derived_ids_are_stable() {
             .unwrap();
     let event = &rows[0].as_ref().unwrap().event;
     assert_eq!(event.message_id, "import-58c8a7e128115291e49b76d6805758c2");
-    assert_eq!(
-        event.former_message_id,
-        format!("import-{:032x}-1", xxhash_rust::xxh3::xxh3_128(b"k12026-03-01T09:00:00Z12.5"))
-    );
-    let line = "{\"userId\":\"k1\",\"event\":\"Seen\"}\n";
-    let rows = import("a.jsonl", line.as_bytes(), &[], &[]).unwrap();
-    let former = format!("import-{:032x}-1", xxhash_rust::xxh3::xxh3_128(line.as_bytes()));
-    assert_eq!(rows[0].as_ref().unwrap().event.former_message_id, former);
 }
 
 #[test]

@@ -115,7 +115,7 @@ mod tests {
         let mut doubts = DataWarnings::new(&ImportOptions { columns, ..ImportOptions::default() });
         for (line, (city, order)) in (2..).zip(rows) {
             let data = RowData::Cells(vec![city.into(), order.into()]);
-            doubts.add(&RawRow { line, bytes: 0, data, content_hash: 0, legacy_id: None });
+            doubts.add(&RawRow { line, bytes: 0, data, content_hash: 0 });
         }
         let messages: Vec<String> = doubts.into_messages().collect();
         assert_eq!(messages.len(), 2);

@@ -100,7 +100,6 @@ fn row(header: &TableHeader, row: &SheetRow) -> Result<RawRow, ImportRowError> {
         bytes: text.len(),
         data: RowData::Cells(cells),
         content_hash: xxh3_64(text.as_bytes()),
-        legacy_id: None,
     })
 }
 

@@ -57,7 +57,7 @@ fn an_open_quote_holds_no_more_than_a_record_in_memory() {
 }
 
 proptest! {
-    /// For valid input, the cells and the line numbers of legacy ids equal those of the `csv` crate.
+    /// For valid input, the cells equal those of the `csv` crate.
     #[test]
     fn records_match_the_csv_crate(
         rows in vec(vec("[a-c ,\"\n\r]{0,4}", 2..4), 0..6),
@@ -77,11 +77,11 @@ proptest! {
         let mut theirs = csv::ReaderBuilder::new().has_headers(false).flexible(true).from_reader(&text[..]);
         let theirs = theirs.byte_records().map(|record| {
             let record = record.unwrap();
-            (record.position().unwrap().line(), record.as_slice().to_owned(), record.len())
+            (record.as_slice().to_owned(), record.len())
         });
         let ours = CsvReader::new(&text[..], b',').map(|record| {
             let record = record.unwrap();
-            (record.legacy_line, record.text().to_owned(), record.len())
+            (record.text().to_owned(), record.len())
         });
         prop_assert_eq!(ours.collect::<Vec<_>>(), theirs.collect::<Vec<_>>());
     }
