@@ -102,13 +102,6 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), NodeConfigError> {
     check_range("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
     check_range("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
     check_range("cluster.format_max", cluster.format_max, DataFormat::OLDEST.0..=DataFormat::NEWEST.0)?;
-    if cluster.merge != MergeMode::Off && cluster.format_max < DataFormat::MERGES.0 {
-        return refuse(
-            "cluster.merge",
-            cluster.merge,
-            format!("expected `off`, or cluster.format_max of at least {}", DataFormat::MERGES),
-        );
-    }
     // Duplicates are recognised by the event's history row, so the window cannot exceed the history.
     check_range("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)
 }

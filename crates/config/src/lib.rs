@@ -129,7 +129,7 @@ pub struct ClusterConfig {
     /// Whether a provisional customer is merged into the customer who claims their address.
     pub merge_subscribers: SubscriberMerging,
     /// The newest data format that this node agrees to. A lower value keeps the cluster's format unchanged after an
-    /// upgrade, so that nodes can be rolled back to the previous release.
+    /// upgrade, so that the upgrade can be rolled back.
     pub format_max: u32,
 }
 

@@ -2,7 +2,6 @@
 //! changes no existing document.
 
 use baton_journey::text::edit::{self, NotEditableError};
-use baton_model::format::DataFormat;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
@@ -28,19 +27,13 @@ pub(super) struct CompanyDefaults {
     pub(super) revenue: Value,
     /// The id and the type of each channel.
     channels: Vec<(String, Value)>,
-    /// Whether the cluster's data format allows them.
-    has_carts_and_browser_views: bool,
 }
 
 impl CompanyDefaults {
     /// `catalogue` lists the published documents.
     pub(super) async fn load(api: &ConsoleApi, catalogue: &[pb::Definition]) -> Result<Self, Status> {
         let settings = api.cluster().get_settings(admin::GetSettingsRequest {}).await?.into_inner();
-        let mut defaults = Self {
-            zone: settings.fallback_zone,
-            has_carts_and_browser_views: DataFormat(settings.format) >= DataFormat::CARTS_AND_BROWSER_VIEWS,
-            ..Self::default()
-        };
+        let mut defaults = Self { zone: settings.fallback_zone, ..Self::default() };
         for pb::Definition { kind, id, .. } in catalogue {
             match kind.as_str() {
                 "Brand" => defaults.brand = api.document_json(kind, id).await?,
@@ -94,19 +87,14 @@ impl CompanyDefaults {
     fn template(&self, text: &str, is_transactional: bool) -> Result<String, NotEditableError> {
         let tree = edit::get(text, &path("")).unwrap_or_default();
         let mut text = text.to_owned();
-        for (index, block) in tree["blocks"].as_array().map_or(&[][..], Vec::as_slice).iter().enumerate().rev() {
-            let at = path("blocks").item(index);
-            text = if block.get("cart").is_some() && !self.has_carts_and_browser_views {
-                edit::remove(&text, &at)?
-            } else {
-                edit::set(&text, &at, &self.block(block.clone()))?
-            };
+        for (index, block) in tree["blocks"].as_array().map_or(&[][..], Vec::as_slice).iter().enumerate() {
+            text = edit::set(&text, &path("blocks").item(index), &self.block(block.clone()))?;
         }
         let tracking = &self.brand["track_new_emails"];
         let is_tracking = tracking["opens"] == true || tracking["clicks"] == true;
         let options = [
             ("track", tracking, is_tracking && has_design(&tree)),
-            ("view_in_browser", &json!(true), self.has_carts_and_browser_views && tree["blocks"].is_array()),
+            ("view_in_browser", &json!(true), tree["blocks"].is_array()),
         ];
         for (field, value, applies) in options {
             if applies && !is_transactional && tree.get(field).is_none() {

@@ -11,7 +11,6 @@ use std::io::Write;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_wire::pb::admin::v1 as admin;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -83,7 +82,7 @@ impl RestoreArgs {
         let input = Box::pin(self.open(location, &server, &target)).await?;
         let backup = &input.backup;
         let manifest = &backup.manifest;
-        let keys = self.keys.part_to_restore(manifest, &target, input.waits_for_release())?;
+        let keys = self.keys.part_to_restore(manifest, input.waits_for_release())?;
         let sender = PieceSender::new(connection, &input, settings.shard_count, &self.by);
         if let Some(keys) = keys.filter(|_| self.keys.only_keys) {
             return Ok(keys::build_output(backup, &self.keys.restore(&sender, keys).await?));
@@ -100,7 +99,6 @@ impl RestoreArgs {
         if let Some(NewerBackup { backup, archive: Some(contents), .. }) = &input.newer {
             erasures.add_archive(contents, backup.location.address().to_string()).await?;
         }
-        erasures.check_format(&target)?;
         erasures.warnings.extend(input.warnings.iter().cloned());
         let changed_settings = input.changed_settings(&settings).await?;
         self.begin(connection, &input, &target).await?;
@@ -109,9 +107,7 @@ impl RestoreArgs {
             manifest.parts.iter().partition(|part| part.shard.is_some());
         let restore = |part| sender.restore(part, &bar);
         stream::iter(shards).map(restore).buffer_unordered(self.at_once.get()).try_collect::<()>().await?;
-        if target.format >= DataFormat::ARCHIVES.0 {
-            erasures.warnings.extend(sender.restore_newer_opt_outs().await?);
-        }
+        erasures.warnings.extend(sender.restore_newer_opt_outs().await?);
         if let Some(changed) = changed_settings {
             let call = async |node: baton_client::Node, request| node.cluster().set_settings(request).await;
             connection.client().ask(admin::SetSettingsRequest { by: self.by.clone(), ..changed }, call).await?;
@@ -147,7 +143,7 @@ impl RestoreArgs {
     ) -> Result<(), CliError> {
         let is_plain = !input.waits_for_release() && !self.rehearsal;
         // The cluster then asks its callers to try again until it has documents, which not every backup brings.
-        let closes_gate = target.format >= DataFormat::ARCHIVES.0 && input.backup.manifest.definitions_version() > 0;
+        let closes_gate = input.backup.manifest.definitions_version() > 0;
         if closes_gate || !is_plain || target.restore_source.is_some() || input.supplement.is_some() {
             let request = admin::BeginRestoreRequest { by: self.by.clone(), source: Some(input.source.clone()) };
             connection.client().ask(request, async |node, request| node.backups().begin_restore(request).await).await?;
@@ -209,14 +205,6 @@ fn check_compatible(
         let expected = counted(settings.shard_count, "shard");
         let message = format!("the cluster has only {} of its {expected}", cluster.shards.len());
         return refused(message, "wait until `baton cluster status` shows all nodes");
-    }
-    if manifest.shard_count != settings.shard_count && cluster.format < DataFormat::PORTABLE_BACKUPS.0 {
-        let shards = counted(manifest.shard_count, "shard");
-        let message = format!("the backup has {shards}, but the cluster has {}", settings.shard_count);
-        return refused(
-            message,
-            "upgrade every node and remove `cluster.format_max`, or use the backup's `cluster.shard_count`",
-        );
     }
     if cluster.format < manifest.rows_format {
         let message = format!(

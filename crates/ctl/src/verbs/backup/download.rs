@@ -5,7 +5,6 @@ use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::time::Duration;
 
-use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
 use baton_wire::pb::admin::v1 as admin;
@@ -107,21 +106,17 @@ impl DownloadArgs {
         let bar = bar(table.count().into(), "{bar:30} {pos}/{len} shards {elapsed}");
         let mut source =
             Downloader { args: self, connection, to, older, recipients: &recipients, offsets: BTreeMap::new() };
-        let format = before.format;
-        if format >= DataFormat::SOURCES.0 {
-            let offsets = source.read_each_shard(&table, async |shard, _| source.read_offsets(shard).await).await?;
-            source.offsets = offsets.into_values().filter_map(|(start, pieces)| Some((start, pieces?))).collect();
-        }
+        let offsets = source.read_each_shard(&table, async |shard, _| source.read_offsets(shard).await).await?;
+        source.offsets = offsets.into_values().filter_map(|(start, pieces)| Some((start, pieces?))).collect();
         let read =
             source.read_each_shard(&table, async |shard, start| source.read_shard(shard, start, &bar).await).await?;
         let shards = read.keys().copied().collect();
         let mut read: Vec<DownloadedPart> = read.into_values().filter_map(|(_, read)| read).collect();
         // Read the documents last, so that they include every version that the shards refer to.
         read.push(source.read_part(self.request(None)).await?);
-        let keys = if format >= DataFormat::PORTABLE_BACKUPS.0 { source.read_keys().await? } else { None };
+        let keys = source.read_keys().await?;
         // Read the erasures after the shards, to include the customers who were erased meanwhile.
-        let has_erasures = format >= DataFormat::ERASURES.0 && self.survivors_of.is_none();
-        let erasures = if has_erasures { source.read_erasures().await? } else { None };
+        let erasures = if self.survivors_of.is_none() { source.read_erasures().await? } else { None };
         bar.finish_and_clear();
         let unchanged = read.iter().filter(|read| read.is_unchanged).count();
         let parts = read.into_iter().map(|read| read.part).collect();
@@ -152,8 +147,8 @@ impl DownloadArgs {
         backup: &CompleteBackup,
         now: Timestamp,
     ) -> Result<CompleteBackup, CliError> {
-        if cluster.format < DataFormat::ARCHIVES.0 || cluster.shards.iter().any(|shard| shard.catching_up) {
-            let message = "a supplement needs data format 9, and cannot be taken during a catch-up";
+        if cluster.shards.iter().any(|shard| shard.catching_up) {
+            let message = "a supplement cannot be taken during a catch-up";
             return Err(CliError::new(CliExit::Refused, message, "take a backup without --supplement"));
         }
         let recipients = AgeRecipients::parse(&self.recipient)?;

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use baton_backup::archive::ArchiveContents;
 use baton_model::erasure::ErasureId;
-use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_wire::limits::LIST_ENTRIES_MAX;
 use baton_wire::pb::admin::v1 as admin;
@@ -157,16 +156,6 @@ impl ErasuresToRepeat {
         }
         self.sources.push(address);
         Ok(())
-    }
-
-    /// Refuses a cluster whose data format does not support erasures.
-    pub(super) fn check_format(&self, cluster: &admin::Cluster) -> Result<(), CliError> {
-        if self.is_empty() || cluster.format >= DataFormat::ERASURES.0 {
-            return Ok(());
-        }
-        let message =
-            format!("customers were erased since the backup, which data format {} cannot repeat", cluster.format);
-        Err(CliError::new(CliExit::Refused, message, "upgrade every node and remove `cluster.format_max`"))
     }
 
     /// Sends the erasures to their shards. Their ids must have been hashed with the backup's secret.

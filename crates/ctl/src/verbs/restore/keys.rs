@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::DataFormat;
 use baton_wire::pb::admin::v1 as admin;
 use futures::TryStreamExt;
 use serde_json::json;
@@ -36,23 +35,18 @@ impl KeyOptions {
     pub(super) fn part_to_restore<'m>(
         &self,
         manifest: &'m BackupManifest,
-        cluster: &admin::Cluster,
         is_default: bool,
     ) -> Result<Option<&'m BackupPart>, CliError> {
         if !(self.keys || self.only_keys || (is_default && manifest.keys.is_some())) {
             return Ok(None);
         }
         if manifest.keys.is_none() {
-            let message = "the backup has no API keys: it was taken with --without-keys, or by an older release";
+            let message = "the backup has no API keys: it was taken with --without-keys, or before data format 8";
             return Err(CliError::new(
                 CliExit::Refused,
                 message,
                 "restore it without them, and run `baton key create`",
             ));
-        }
-        if cluster.format < DataFormat::PORTABLE_BACKUPS.0 {
-            let message = format!("a cluster with data format {} cannot restore API keys", cluster.format);
-            return Err(CliError::new(CliExit::Refused, message, "upgrade every node and remove `cluster.format_max`"));
         }
         Ok(manifest.keys.as_ref())
     }

@@ -7,9 +7,7 @@ use std::path::PathBuf;
 
 use self::rows::SuppressionFile;
 use baton_files::{FileOptions, InputFile};
-use baton_model::format::DataFormat;
 use baton_wire::limits::PAGE_SIZE_MAX;
-use baton_wire::pb::admin::v1::GetClusterRequest;
 use baton_wire::pb::v1 as pb;
 
 use serde_json::json;
@@ -75,9 +73,6 @@ struct SuppressionTally {
 
 impl SuppressionImportArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        if self.dry_run {
-            check_dry_run(connection).await?;
-        }
         let unreadable = |error| CliError::file(&self.file, &error);
         let stored = InputFile::open(&self.file).map_err(unreadable)?;
         let name = InputFile::import_name(std::slice::from_ref(&stored)).map_err(unreadable)?;
@@ -173,16 +168,4 @@ impl SuppressionTally {
             ..CommandOutput::new(value, lines.join("\n"))
         }
     }
-}
-
-/// A node of an earlier release would ignore `dry_run`, and import.
-async fn check_dry_run(connection: &ClusterConnection) -> Result<(), CliError> {
-    let cluster = connection
-        .client()
-        .ask(GetClusterRequest::default(), async |node, request| node.cluster().get_cluster(request).await)
-        .await?;
-    if cluster.format < DataFormat::CONTACT_IMPORTS.0 {
-        return Err(CliError::new(CliExit::Refused, "--dry-run needs data format 9", "upgrade all nodes first"));
-    }
-    Ok(())
 }

@@ -1,8 +1,6 @@
 //! `baton suppression undo`
 
-use baton_model::format::DataFormat;
 use baton_model::plural::counted;
-use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
@@ -60,10 +58,6 @@ impl SuppressionUndoArgs {
 
     /// Returns the number of customers who have lost a consent or a subscription.
     async fn revoke_consent(&self, connection: &ClusterConnection) -> Result<u64, CliError> {
-        let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
-        if connection.client().ask(admin::GetClusterRequest {}, call).await?.format < DataFormat::SUBSCRIBERS.0 {
-            return Ok(0);
-        }
         let request =
             pb::UndoContactImportRequest { name: self.name.clone(), by: self.by.by.clone(), ..Default::default() };
         let mut pages = Pages::new(connection, request);
