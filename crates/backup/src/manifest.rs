@@ -11,7 +11,7 @@ use crate::{BackupFile, StoredSettings};
 /// The layout of a backup that is not encrypted.
 const FORMAT: u32 = 1;
 
-/// The layout of an encrypted backup, which older releases must refuse.
+/// The layout of an encrypted backup.
 const ENCRYPTED_FORMAT: u32 = 2;
 
 /// The layout of an archive, and of a backup in which a part has several files or a shard was split.
@@ -21,7 +21,8 @@ pub(crate) const NEWEST_FORMAT: u32 = 3;
 /// more.
 const EMPTY_FILE_BYTES_MAX: u64 = 46;
 
-/// The text between a manifest's body and its SHA-256. Manifests of the first release have no checksum.
+/// The text between a manifest's body and its SHA-256. A manifest without a checksum is valid too, because the oldest
+/// backups have none.
 const CHECKSUM_PREFIX: &str = "\n  \"manifest_sha256\": \"";
 
 /// The contents of a backup.
@@ -42,12 +43,13 @@ pub struct BackupManifest {
     /// takes it.
     #[serde(default)]
     pub rows_format: u32,
-    /// When the backup began, by the wall clock. Backups of 0.3.0 and earlier lack it.
+    /// When the backup began, by the wall clock. A backup from surviving replicas lacks it, and so can one from before
+    /// data format 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Timestamp>,
     /// The cluster settings that decisions depend on.
     pub settings: StoredSettings,
-    /// All settings, in a file because they can name customers. Backups of 0.3.0 and earlier lack it.
+    /// All settings, in a file because they can name customers. A backup from before data format 10 can lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_settings: Option<BackupPart>,
     /// Shards of which no replica was left.
@@ -55,7 +57,7 @@ pub struct BackupManifest {
     pub lost: Vec<u32>,
     /// The shards that are not lost, and then the documents, in the order in which they are restored.
     pub parts: Vec<BackupPart>,
-    /// The API keys and browser keys. They are not among the parts, all of which older releases restore.
+    /// The API keys and browser keys. They are not among the parts, because not every restore brings them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<BackupPart>,
     /// All erasures up to the end of the backup, for restoring an older one. A cluster without any has no such file.
@@ -279,7 +281,7 @@ mod tests {
         let with_keys = manifest.clone().with_extras(Some(BackupPart::default()), None, Vec::new());
         assert_eq!(from_text::<BackupManifest>(&to_text(&with_keys)).unwrap(), with_keys);
         let released = serde_json::to_string_pretty(&manifest).unwrap();
-        assert_eq!(from_text::<BackupManifest>(&released).unwrap(), manifest, "as the first release wrote it");
+        assert_eq!(from_text::<BackupManifest>(&released).unwrap(), manifest, "without a checksum");
     }
 
     #[test]

@@ -22,7 +22,7 @@ impl StoredSettings {
         Self(all)
     }
 
-    /// The settings that decisions depend on. A manifest has these, and 0.3.0 requires them to equal the cluster's.
+    /// The settings that decisions depend on. A manifest has only these, because it is never encrypted.
     pub(crate) fn for_manifest(settings: &admin::Settings) -> Self {
         let Self(mut all) = Self::new(settings);
         let of_erasures = ["erase_deadline_ms", "visitor_retention_ms", "silent_retention_ms"];
@@ -31,14 +31,12 @@ impl StoredSettings {
         {
             all.remove(name);
         }
-        // Earlier releases do not have this setting.
-        all.retain(|name, value| name != "merge" || value != "off");
         Self(all)
     }
 
-    /// The request that gives `target` these settings, or `None` if it has them. It has only those that differ, because
-    /// an older data format refuses some of them.
+    /// The request that gives `target` these settings, or `None` if it has them. It has only those that differ.
     pub fn changes(mut self, target: &admin::Settings) -> Option<admin::SetSettingsRequest> {
+        // Stored manifests can omit this setting if it is `off`.
         self.0.entry("merge").or_insert_with(|| "off".into());
         let Self(current) = Self::new(target);
         let changed = |name: &str| self.0.get(name).filter(|value| current.get(name) != Some(*value));

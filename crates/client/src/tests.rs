@@ -4,12 +4,21 @@ mod cluster;
 
 use std::time::Duration;
 
+use baton_model::ids::ShardId;
+use baton_model::slots::initial_slots;
 use baton_wire::pb::admin::v1 as admin;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use crate::{Answer, Client, ClientConfig, Node};
 use cluster::{FakeCluster, events};
+
+/// Describes one of `count` shards that were never split, as a node reports it.
+pub(crate) fn initial_shard(id: u32, count: usize) -> admin::Shard {
+    let slots = initial_slots(ShardId(id), count.try_into().unwrap());
+    let slot_count = (slots.end.0 - slots.start.0).into();
+    admin::Shard { id, first_slot: slots.start.0.into(), slot_count, ..admin::Shard::default() }
+}
 
 fn client(endpoints: &[String]) -> Client {
     Client::connect(ClientConfig::to(endpoints)).unwrap()

@@ -5,7 +5,7 @@ mod decision;
 mod timeline;
 
 pub use attempts::{attempts, provider_response};
-pub use decision::{decision, explanation, refused_by};
+pub use decision::{decision, explanation};
 pub use timeline::timeline;
 
 use baton_wire::instant;

@@ -257,7 +257,7 @@ mod tests {
         );
         check(for_check(ReasonCode::MinGap, "spacing", "`a`"), "min_gap", "spacing", "spacing: `a`");
         check(for_check(ReasonCode::FrequencyCap, "charter", "`a`"), "frequency_cap", "charter", "charter: `a`");
-        // Earlier releases stored reasons without the check's name.
+        // A stored reason can lack the check's name.
         check(
             Reason::new(ReasonCode::SuppressWhile, "`a` resumes"),
             "suppress_while",

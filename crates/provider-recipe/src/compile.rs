@@ -21,7 +21,7 @@ use crate::recipe::{AccountKeySpec, ListRecipe, Recipe};
 use crate::request::{BodyEncoding, RequestTemplate};
 use crate::responses::{ResponseClass, ResponseRule};
 use crate::template::{EACH, ENTRY, StringTemplate, ValueTemplate, WHEN};
-use crate::variables::{EXTRAS, LIST_VARIABLES, RESPONSE_VARIABLES, variables};
+use crate::variables::{LIST_VARIABLES, RESPONSE_VARIABLES, variables};
 
 /// The configuration keys that every provider may have, and that a recipe therefore cannot define.
 const RESERVED_KEYS: [&str; 13] = [
@@ -223,10 +223,9 @@ impl RecipeCompiler<'_> {
         for (field, name, key) in needed.chain(optional) {
             let is_name = name.starts_with(|first: char| first.is_ascii_lowercase())
                 && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
-            // `from` may be a key too: an email's own sender overrides the account's. Earlier releases allowed a key
-            // named `extras`.
-            let is_taken = RESERVED_KEYS.contains(&name.as_str())
-                || variables.iter().any(|taken| taken == name && name != "from" && name != EXTRAS);
+            // `from` may be a key too: an email's own sender overrides the account's.
+            let is_taken =
+                RESERVED_KEYS.contains(&name.as_str()) || variables.iter().any(|taken| taken == name && name != "from");
             let message = format!(
                 "invalid key name `{name}`: expected a lower-case name that does not end in `_file` and is not already \
                  a message variable or a provider configuration key"

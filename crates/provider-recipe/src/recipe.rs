@@ -70,8 +70,8 @@ impl Recipe {
         self.reserved_data.iter().any(|name| name.strip_suffix('*').map_or(name == key, |start| key.starts_with(start)))
     }
 
-    /// The parts of `outcomes` that can never have an effect. They are not errors, because a node must start with any
-    /// recipe that an earlier release accepted.
+    /// The parts of `outcomes` that can never have an effect. They are not errors, because the rest of the recipe
+    /// works, and an error would keep the node from starting.
     pub fn warnings(&self) -> Vec<&'static str> {
         let Some(WebhookMapping { verification_methods: proofs, events, replies, .. }) = &self.outcomes else {
             return Vec::new();

@@ -147,6 +147,7 @@ fn errors_have_a_position_and_suggest_a_fix() {
         ("https://a.example/", "a.example", "4:9: request.post: is not a URL"),
         ("https://a.example/", "'https://{{ to }}/'", "hosts: must list the allowed hosts"),
         ("[token]", "[token, body]", "needs: invalid key name `body`"),
+        ("sms\nneeds: [token]", "email\nneeds: [token, extras]", "needs: invalid key name `extras`"),
         ("channel: sms", "channel: push", "platforms: is required for `channel: push`"),
         ("accepted: body.id", "accepted: body.id, refused: true", "answers[0]: must have exactly one of"),
         ("answers:", "idempotent: soon\nanswers:", "idempotent: must be `true`, `false`, or how long"),

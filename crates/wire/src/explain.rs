@@ -25,19 +25,17 @@ pub fn to_pb(explain: &RuleExplanation) -> pb::Explain {
     }
 }
 
-/// Extracts `all`, `any` or `not` from a rule's name. Stored records and the responses of earlier releases have it only
-/// there.
+/// Extracts `all`, `any` or `not` from a rule's name. Stored records have it only there.
 fn combinator(name: &str) -> &str {
     name.split(' ').next().filter(|keyword| ["all", "any", "not"].contains(keyword)).unwrap_or_default()
 }
 
 /// Returns the leaves that determined a rule's value, descending through `all`, `any` and `not`.
 pub fn deciding(rule: &pb::Explain) -> Vec<&pb::Explain> {
-    let combinator = if rule.combinator.is_empty() { combinator(&rule.rule) } else { &rule.combinator };
-    if combinator.is_empty() || rule.parts.is_empty() {
+    if rule.combinator.is_empty() || rule.parts.is_empty() {
         return vec![rule];
     }
-    let counts = |part: &&pb::Explain| combinator == "not" || part.value == rule.value;
+    let counts = |part: &&pb::Explain| rule.combinator == "not" || part.value == rule.value;
     rule.parts.iter().filter(counts).flat_map(deciding).collect()
 }
 

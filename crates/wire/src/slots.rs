@@ -7,10 +7,6 @@ use crate::pb::admin::v1 as admin;
 
 /// Returns the slot table, or `None` unless `shards` are all the shards of a cluster.
 pub fn table(shards: &[admin::Shard]) -> Option<SlotTable> {
-    // Earlier releases report no slots, and cannot split.
-    if shards.iter().zip(0..).all(|(shard, id)| shard.id == id) && (1..=Slot::COUNT.into()).contains(&shards.len()) {
-        return Some(SlotTable::initial(u32::try_from(shards.len()).ok()?));
-    }
     let start = |shard: &admin::Shard| Some((Slot(shard.first_slot.try_into().ok()?), ShardId(shard.id)));
     let mut starts = shards.iter().map(start).collect::<Option<Vec<_>>>()?;
     starts.sort();

@@ -3,6 +3,7 @@
 use baton_model::ids::{Slot, WorkspaceId};
 
 use super::*;
+use crate::tests::initial_shard;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -13,7 +14,7 @@ fn node_address(name: &str) -> Address {
 /// Describes a cluster with nodes 1 to 3 at `n1` to `n3`. `leaders` has the leading node of each shard.
 fn cluster(leaders: &[u64], epoch: u64) -> admin::Cluster {
     let node = |id| admin::Node { id, address: format!("n{id}"), ready: true, ..admin::Node::default() };
-    let shard = |(id, leader): (u32, &u64)| admin::Shard { id, leader: *leader, epoch, ..admin::Shard::default() };
+    let shard = |(id, leader): (u32, &u64)| admin::Shard { leader: *leader, epoch, ..initial_shard(id, leaders.len()) };
     admin::Cluster {
         nodes: (1..=3).map(node).collect(),
         shards: (0..).zip(leaders).map(shard).collect(),

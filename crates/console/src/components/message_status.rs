@@ -56,7 +56,7 @@ pub(crate) fn pill(message: &pb::Message) -> Markup {
 /// Renders why the message was not sent, or not yet. Empty for a sent message.
 pub(crate) fn reason(message: &pb::Message) -> Markup {
     let response = message.attempts.last().filter(|_| message.state != "accepted").map_or("", |last| &last.answer);
-    let word = label(if message.refused_by.is_empty() { &message.reason } else { &message.refused_by });
+    let word = label(&message.refused_by);
     html! {
         @if !response.is_empty() && (message.reason == "provider" || word.is_empty()) { bdi { (response) } }
         @else { (word) @if !message.detail.is_empty() { ": " (prose(&message.detail)) } }

@@ -80,11 +80,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 
 /// Whether the time of one of its broadcasts has passed in any time zone. The API only warns of that.
 pub(crate) fn is_late(details: &pb::ProposalDetails) -> bool {
-    // A leader of an earlier release sends no codes, so any of its warnings may be this one.
-    let lacks_codes = details.warning_details.len() < details.warnings.len();
-    let has_broadcast = || details.changes.iter().any(|change| broadcast::time(&change.text).is_some());
     details.warning_details.iter().any(|warning| warning.code == DiagnosticCode::BroadcastLate.as_str())
-        || (lacks_codes && has_broadcast())
 }
 
 /// Whether the proposal changes documents that users write, unlike a note or a learned fit.

@@ -1,5 +1,5 @@
-//! Formats delivery attempts. Provider responses are untrusted, and a node of an earlier release may return them
-//! unsanitised.
+//! Formats delivery attempts. Provider responses are untrusted, so each is shown as one line without control
+//! characters.
 
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;

@@ -22,7 +22,7 @@ pub fn decision(record: &pb::DecisionRecord) -> String {
 /// Formats an explanation: a headline, every delivery attempt, and each refusing check with its inputs. `verbose` adds
 /// the individual decisions, with the checks that passed and every part of their rules.
 pub fn explanation(explained: &pb::ExplainResponse, verbose: bool) -> String {
-    let mut lines = vec![headline(explained)];
+    let mut lines = vec![explained.sentence.clone()];
     if let Some(message) = &explained.message {
         lines.extend(verbose.then(|| format_message_state(message)));
         lines.extend(super::attempts(message));
@@ -43,27 +43,10 @@ pub fn explanation(explained: &pb::ExplainResponse, verbose: bool) -> String {
     lines.join("\n")
 }
 
-/// Returns the one-sentence summary, which a node of an earlier release does not supply.
-fn headline(explained: &pb::ExplainResponse) -> String {
-    match (&explained.message, explained.member) {
-        _ if !explained.sentence.is_empty() => explained.sentence.clone(),
-        (Some(message), _) => format_message_state(message),
-        (None, Some(true)) => "In the segment".to_owned(),
-        (None, Some(false)) => "Not in the segment".to_owned(),
-        (None, None) => String::new(),
-    }
-}
-
 fn format_message_state(message: &pb::Message) -> String {
-    let reason = if message.reason.is_empty() { String::new() } else { format!(" ({})", refused_by(message)) };
+    let reason = if message.reason.is_empty() { String::new() } else { format!(" ({})", message.refused_by) };
     let pb::Message { channel, step, journey, customer_id, state, .. } = message;
     format!("{channel} {step} of journey {journey} to {customer_id}: {state}{reason}")
-}
-
-/// Returns the policy's name for the check that refused a message, or only the reason code from a node of an earlier
-/// release.
-pub fn refused_by(message: &pb::Message) -> &str {
-    if message.refused_by.is_empty() { &message.reason } else { &message.refused_by }
 }
 
 /// Appends the checks that refused, each with its time. Checks by which a step chose a branch are not refusals.
@@ -118,7 +101,8 @@ mod tests {
     use baton_wire::pb::google;
 
     fn rule(rule: &str, value: bool, parts: Vec<pb::Explain>) -> pb::Explain {
-        pb::Explain { rule: rule.to_owned(), value, parts, ..pb::Explain::default() }
+        let combinator = if parts.is_empty() { "" } else { rule.split(' ').next().unwrap() }.to_owned();
+        pb::Explain { rule: rule.to_owned(), combinator, value, parts, ..pb::Explain::default() }
     }
 
     #[test]

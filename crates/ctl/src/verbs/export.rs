@@ -70,11 +70,7 @@ impl ExportArgs {
             read_histories(connection, pb::ReadHistoriesRequest { only_known: true, ..Default::default() }).await?;
         destination.check_origin(&mut checkpoint, 0, &header.origin)?;
         let (feed, changed) = changed::read(connection, checkpoint.feed.as_ref(), header.shard_count).await?;
-        if feed
-            .as_ref()
-            .zip(checkpoint.feed.as_ref())
-            .is_some_and(|(now, before)| now.incarnation != before.incarnation)
-        {
+        if checkpoint.feed.as_ref().is_some_and(|before| before.incarnation != feed.incarnation) {
             return Err(destination.other_cluster());
         }
         let mut files = DatasetFiles::default();
@@ -83,7 +79,6 @@ impl ExportArgs {
             destination: &destination,
             part_bytes: usize::from(self.part_mib) << 20,
             bar: bar(header.shard_count.into(), "{bar:30} {pos}/{len} shards {elapsed}"),
-            has_feed: feed.is_some(),
             header,
         };
         // The first shards of an interrupted pass were read before this run began, so another pass follows.
@@ -96,7 +91,7 @@ impl ExportArgs {
                 Err(failure) => drop(checkpoint.gaps.unread_locations.insert(location, failure.message)),
             }
         }
-        checkpoint.feed = feed;
+        checkpoint.feed = Some(feed);
         if checkpoint.is_large() && changed.as_ref().is_some_and(ChangedCustomers::is_empty) {
             checkpoint.confirm_pass(&run.header);
         } else {
@@ -179,8 +174,6 @@ struct ExportRun<'a> {
     destination: &'a ExportDestination,
     part_bytes: usize,
     bar: ProgressBar,
-    /// Whether the cluster has the change feed, and so every node can export state.
-    has_feed: bool,
     /// The first response, for what it says about the cluster.
     header: pb::ReadHistoriesResponse,
 }
@@ -203,13 +196,8 @@ impl ExportRun<'_> {
                 for (&shard, start) in &checkpoint.open_shards {
                     let start = start.as_ref().map(CustomerPosition::to_pb);
                     let known = known.after(shard, start.as_ref().map_or("", |start| &start.customer_id)).await?;
-                    let request = pb::ReadHistoriesRequest {
-                        shard,
-                        start,
-                        known,
-                        with_state: self.has_feed,
-                        ..Default::default()
-                    };
+                    let request =
+                        pb::ReadHistoriesRequest { shard, start, known, with_state: true, ..Default::default() };
                     requests.push(self.page(request, changed).map_ok(move |page| (shard, page)));
                 }
                 // The cluster reads the next pages while the previous ones are compressed.
@@ -264,9 +252,6 @@ impl ExportRun<'_> {
         previous: &ExportDestination,
         newest: &ExportCheckpoint,
     ) -> Result<(), CliError> {
-        if !self.has_feed {
-            return Err(CliError::new(CliExit::Refused, "`--previous` needs data format 9", "upgrade all nodes first"));
-        }
         for part in (newest.previous_pass.start..newest.current_pass.end).filter(|part| newest.needs(*part)) {
             let mut by_shard = BTreeMap::<_, BTreeMap<_, _>>::new();
             let unfinished = newest.open_shards.values().flatten();

@@ -22,7 +22,7 @@ pub(super) struct ContactRow {
     /// Empty in a list of phone numbers.
     email: String,
     pub(super) customer_id: String,
-    /// The id with its apostrophe, as release 0.3.0 read it.
+    /// The id with its leading apostrophe, under which an import before data format 10 may have stored the customer.
     former_customer_id: String,
     /// A column about which the user has not decided may say no.
     is_doubtful: bool,

@@ -84,8 +84,8 @@ impl<T> StatedFact<T> {
         confirmed_on(&self.source)
     }
 
-    /// Returns whether this is an opt-in from the import of contacts with that name. Release 0.3.0 recorded the name
-    /// only in the default source.
+    /// Returns whether this is an opt-in from the import of contacts with that name. A statement of data format 9
+    /// has the name only in its default source.
     pub fn is_from_import(&self, name: &str) -> bool {
         match self.authority {
             StatementBasis::Imported(import) => ImportId(import) == ImportId::from_name(name),

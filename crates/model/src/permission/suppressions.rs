@@ -125,7 +125,7 @@ impl RecipientSuppressions {
     /// Returns when the current address's entry with this cause and scope was lifted.
     fn lifted_at(&self, cause: SuppressionCause, scope: &SuppressionScope, kind: ChannelKind) -> Option<Timestamp> {
         let entries = self.own.iter().filter_map(|record| record.entry(cause, scope));
-        // Release 0.3.0 stored the lift of a double opt-in for every type of channel.
+        // In data format 9, the lift of a double opt-in is stored for every type of channel.
         entries.filter(|entry| !entry.is_active && covers_channel(&entry.detail, kind)).map(|entry| entry.at).max()
     }
 }

@@ -1,6 +1,6 @@
 //! Describes a refusal in a few words that follow `Not sent:`. The numbers come from the check that failed.
 //!
-//! Records of earlier releases have different details. They get a shorter description, but never a wrong one.
+//! A stored record can have details in another wording. It gets a shorter description, but never a wrong one.
 
 use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};

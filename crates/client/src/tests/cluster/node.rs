@@ -17,6 +17,7 @@ use tonic::transport::Server;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{FakeClusterState, SHARDS, shard_of};
+use crate::tests::initial_shard;
 
 #[derive(Clone)]
 struct FakeNode {
@@ -104,7 +105,7 @@ impl ClusterService for FakeNode {
         };
         let shard = |(id, (leader, epoch)): (u32, &(u64, u64))| {
             let leader = if state.dead.contains(leader) || !state.reports_leaders { 0 } else { *leader };
-            admin::Shard { id, leader, epoch: *epoch, ..admin::Shard::default() }
+            admin::Shard { leader, epoch: *epoch, ..initial_shard(id, state.leaders.len()) }
         };
         Ok(Response::new(admin::Cluster {
             nodes: state.nodes.iter().map(node).collect(),

@@ -8,7 +8,8 @@ use super::ReportView;
 use crate::components::campaigns::percentage;
 use crate::components::text::{number, to_f64};
 
-/// Renders nothing if opens were not tracked, or if an earlier release has counted them.
+/// Renders nothing if opens were not tracked, or were counted before data format 10, which tells people from
+/// machines.
 pub(super) fn render(view: &ReportView<'_>) -> Markup {
     let rates = &view.report.rates;
     let Some((people, machines)) = RateKind::OpenedByPeople.find(rates).zip(RateKind::OpenedByMachines.find(rates))

@@ -25,8 +25,7 @@ pub(super) async fn run(connection: &ClusterConnection) -> Result<CommandOutput,
     Ok(CommandOutput { exit: CliExit::Violations, ..CommandOutput::new(value, text) })
 }
 
-/// Describes whether the replicas agree. A single node has none to compare, and an earlier release does not report
-/// them.
+/// Describes whether the replicas agree. A single node has none to compare.
 fn replicas(report: &admin::CheckResponse) -> String {
     let equal = report.equal_replicas;
     let matching = format!("; {} {} the leader", counted(equal, "replica"), agreeing(equal, "matches", "match"));

@@ -69,8 +69,6 @@ async fn until_serving(node: &Node) {
 fn build_output(nodes: u32, response: &admin::InitResponse) -> CommandOutput {
     let admin::InitResponse { cluster_id, join_token, seeds } = response;
     let value = json!({"cluster_id": cluster_id, "join_token": join_token, "seeds": seeds});
-    // A node of an earlier release does not report its address.
-    let seed = seeds.first().map_or("HOST:PORT", String::as_str);
     let others = match nodes {
         1 => "No other node is needed. To add one later, put this in its configuration:".to_owned(),
         2 => "Add this to the configuration of the other node:".to_owned(),
@@ -79,7 +77,7 @@ fn build_output(nodes: u32, response: &admin::InitResponse) -> CommandOutput {
     let text = format!(
         "cluster {cluster_id} is initialised\n\n{others}\n\n\
          [cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\n\
-         seeds = [\"{seed}\"]\n\n\
+         seeds = {seeds:?}\n\n\
          Store the token like a password. Use `baton cluster token` to show it again or to renew it."
     );
     CommandOutput::new(value, text)

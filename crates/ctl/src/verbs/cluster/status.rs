@@ -41,7 +41,7 @@ fn node(node: &admin::Node) -> [String; 8] {
         None => state,
     };
     let state = if node.duty.is_empty() { state } else { format!("{state}; {}", node.duty) };
-    // An unreachable node, or one of an older release, reports neither version nor uptime.
+    // An unreachable node reports neither version nor uptime.
     let is_reported = !node.version.is_empty();
     let uptime = if is_reported { format_duration(node.uptime_seconds) } else { String::new() };
     let disk = match node.disk_size_bytes {

@@ -7,7 +7,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
 use super::staleness::{self, StaleArgs};
-use crate::display::{format_time, refused_by};
+use crate::display::format_time;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
 /// Show a customer.
@@ -100,11 +100,7 @@ pub(super) fn text(customer: &pb::Customer, traits: &Value) -> String {
     for message in &customer.pending_messages {
         let value = format!(
             "{} {} of journey {}: {} {}",
-            message.channel,
-            message.step,
-            message.journey,
-            message.state,
-            refused_by(message)
+            message.channel, message.step, message.journey, message.state, message.refused_by
         );
         facts.push(["pending".to_owned(), message.id.clone(), value.trim_end().to_owned()]);
     }

@@ -10,7 +10,6 @@ use std::ops::Bound;
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
-use tonic::Code;
 
 use super::checkpoint::FeedProgress;
 use crate::{CliError, ClusterConnection};
@@ -28,30 +27,18 @@ pub(super) struct ChangedCustomers {
     address_tags: BTreeSet<u32>,
 }
 
-/// Reads the feed to its end. Returns that position (`None` without a feed), and the changed customers (`None` if all
-/// must be read).
+/// Reads the feed to its end. Returns that position, and the changed customers (`None` if all must be read).
 pub(super) async fn read(
     connection: &ClusterConnection,
     before: Option<&FeedProgress>,
     shard_count: u32,
-) -> Result<(Option<FeedProgress>, Option<ChangedCustomers>), CliError> {
+) -> Result<(FeedProgress, Option<ChangedCustomers>), CliError> {
     let mut changed = ChangedCustomers::default();
     let mut request =
         pb::ListChangedRequest { workspace: 0, cursor: before.map(|before| before.cursor.clone()).unwrap_or_default() };
     loop {
-        let page = match connection
-            .client()
-            .ask(request.clone(), async |node, request| node.feed().list_changed(request).await)
-            .await
-        {
-            // An earlier release lets only admins call a method that it does not know.
-            Err(status)
-                if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition | Code::PermissionDenied) =>
-            {
-                return Ok((None, None));
-            }
-            page => page?,
-        };
+        let call = async |node: baton_client::Node, request| node.feed().list_changed(request).await;
+        let page = connection.client().ask(request.clone(), call).await?;
         changed.customers.extend(
             page.customer_ids.into_iter().filter_map(|id| Some((slot_of(&id)?.initial_shard(shard_count).0, id))),
         );
@@ -60,11 +47,7 @@ pub(super) async fn read(
         let is_complete = !page.restarted && before.is_some_and(|before| before.rules_digest == page.rules_digest);
         if page.caught_up {
             return Ok((
-                Some(FeedProgress {
-                    cursor: page.cursor,
-                    incarnation: page.incarnation,
-                    rules_digest: page.rules_digest,
-                }),
+                FeedProgress { cursor: page.cursor, incarnation: page.incarnation, rules_digest: page.rules_digest },
                 is_complete.then_some(changed),
             ));
         }

@@ -194,8 +194,8 @@ impl ExportDestination {
         Ok(was_left)
     }
 
-    /// Writes SQL that defines a typed view of each dataset. The file of an earlier release keeps its text, and gets
-    /// the newer views.
+    /// Writes SQL that defines a typed view of each dataset. An existing file keeps its text, which a user may have
+    /// edited, and gets the views of the state datasets if it lacks them.
     async fn write_views(&self) -> Result<(), CliError> {
         let location = match self.root.address() {
             StoreAddress::Directory(path) => {

@@ -28,7 +28,7 @@ impl JourneyPreviewArgs {
                 value["conflicts"] = json::from_pb(&conflicts);
                 text = format!("{text}\n\n{}", forecast(&conflicts));
             }
-            // A cluster of an earlier release has no forecast, for example. The preview is still useful.
+            // The preview is useful without the forecast.
             Err(status) => text = format!("{text}\n\nno forecast of conflicts: {}", status.message()),
         }
         Ok(CommandOutput::new(value, text))

@@ -109,8 +109,8 @@ impl JourneyStatsArgs {
 
                 parts.extend(tables::text(&stats).map(|details| format!("detailed statistics:\n\n{details}")));
             }
-            Err(status) if matches!(status.code(), Code::Unimplemented | Code::FailedPrecondition | Code::NotFound) => {
-            }
+            // A journey that is not published has no detailed statistics.
+            Err(status) if status.code() == Code::NotFound => {}
             Err(status) => return Err(status.into()),
         }
         if parts.is_empty() {

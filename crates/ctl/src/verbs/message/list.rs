@@ -6,7 +6,7 @@ use baton_wire::{instant, json};
 use clap::builder::{StringValueParser, TypedValueParser};
 use jiff::Timestamp;
 
-use crate::display::{format_time, provider_response, refused_by};
+use crate::display::{format_time, provider_response};
 use crate::verbs::outline::unknown_journey;
 use crate::verbs::paging::{LimitArgs, PAGE_SIZE, Pages, list};
 use crate::{CliError, ClusterConnection, CommandOutput, table};
@@ -173,7 +173,7 @@ fn format_reason(message: &pb::Message) -> String {
     let mut lines = Vec::new();
     if !is_by_attempt {
         // Show the reason why the message waits.
-        lines.push(refused_by(message).to_owned());
+        lines.push(message.refused_by.clone());
     } else if attempts.is_empty() {
         lines.push(one_line(detail, chars_max));
     }

@@ -130,7 +130,7 @@ impl RestoreInput {
         target: &admin::Settings,
     ) -> Result<Option<admin::SetSettingsRequest>, CliError> {
         let mut request = self.settings().await?.changes(target).unwrap_or_default();
-        // 0.3.0 did not restore these from a backup, so its scripts may have set them beforehand.
+        // This restore takes effect at once, so it must not undo what the operator has set in the new cluster.
         if !self.waits_for_release() {
             request.erase_days.take_if(|_| target.erase_deadline_ms != ERASE_DEADLINE_DEFAULT_MS);
             request.visitor_days.take_if(|_| target.visitor_retention_ms != 0);
