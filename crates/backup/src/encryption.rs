@@ -3,7 +3,6 @@
 //! Every file but the manifest is a standard age file. Writing needs only public keys. The manifest stays readable and
 //! has the checksums of the encrypted files, so listing, verifying, pruning and reusing files need no identity.
 
-use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -126,8 +125,8 @@ impl AgeIdentities {
         if path.to_string_lossy().starts_with("AGE-SECRET-KEY-") {
             return Err(invalid());
         }
-        let text = fs::read(path).map_err(|error| BackupError::file(path, &error))?;
-        let file = IdentityFile::from_buffer(&text[..]).map_err(|_| invalid())?;
+        let text = baton_text::read_file(path).map_err(|error| BackupError::file(path, &error))?;
+        let file = IdentityFile::from_buffer(text.as_bytes()).map_err(|_| invalid())?;
         Ok(Self(file.into_identities().map_err(|_| invalid())?))
     }
 

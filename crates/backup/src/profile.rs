@@ -1,7 +1,6 @@
 //! The profile of the AWS tools: the sections of `~/.aws/credentials` and `~/.aws/config` that `AWS_PROFILE` names.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -68,7 +67,7 @@ impl AwsProfile {
 }
 
 fn read_sections(file: &Path) -> Result<Sections, BackupError> {
-    match fs::read_to_string(file) {
+    match baton_text::read_file(file) {
         Ok(text) => Ok(parse_sections(&text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Sections::new()),
         Err(error) => Err(BackupError::file(file, &error)),
@@ -103,6 +102,8 @@ fn parse_sections(text: &str) -> Sections {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     const CONFIG: &str = "

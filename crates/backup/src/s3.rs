@@ -161,7 +161,8 @@ fn no_credentials(why: Option<String>) -> BackupError {
 }
 
 fn certificates(bundle: &File) -> Result<Vec<Certificate>, BackupError> {
-    let text = fs::read(bundle).map_err(|error| BackupError::file(bundle, &error))?;
+    let text =
+        fs::File::open(bundle).and_then(baton_text::read_bytes).map_err(|error| BackupError::file(bundle, &error))?;
     Certificate::from_pem_bundle(&text).map_err(|error| to_backup_error(&bundle.display().to_string(), &error))
 }
 

@@ -18,7 +18,6 @@ mod results;
 mod story;
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -60,7 +59,7 @@ pub(crate) struct DemoOptions {
 /// Runs the demo.
 pub(crate) async fn run(options: &DemoOptions) -> anyhow::Result<CommandOutput> {
     let text = match &options.orders {
-        Some(path) => fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?,
+        Some(path) => baton_text::read_file(path).with_context(|| format!("cannot read {}", path.display()))?,
         None => SAMPLE.to_owned(),
     };
     let mut orders = orders::parse(&text).context("invalid purchases file")?;

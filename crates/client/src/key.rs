@@ -31,9 +31,9 @@ impl Key {
 impl FromStr for Key {
     type Err = InvalidKey;
 
-    /// Parses an API key, ignoring surrounding whitespace and a byte-order mark.
+    /// Parses an API key, ignoring surrounding whitespace.
     fn from_str(text: &str) -> Result<Self, InvalidKey> {
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = text.trim();
         let is_one = text.starts_with(KEY_PREFIX) && text.bytes().all(|byte| byte.is_ascii_graphic());
         is_one.then(|| Self(text.to_owned())).ok_or(InvalidKey)
     }

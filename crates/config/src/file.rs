@@ -1,6 +1,5 @@
 //! Reads the TOML configuration file, and keeps the line number of every value.
 
-use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,12 +12,10 @@ use super::raw_value::{RawData, RawValue, ValueOrigin};
 
 pub(super) fn read(path: &Path) -> Result<RawValue, NodeConfigError> {
     let refused = |message: String| NodeConfigError::new("", format!("{} {message}", path.display()));
-    let bytes = fs::read(path).map_err(|error| match error.kind() {
+    let text = baton_text::read_file(path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => refused("does not exist: check the path of the configuration file".to_owned()),
         _ => refused(format!("cannot be read: {error}")),
     })?;
-    let text =
-        String::from_utf8(bytes).map_err(|_| refused("is not valid UTF-8: save it with that encoding".to_owned()))?;
     let file = TomlFile { path: Arc::from(path), text: &text };
     let table = DeTable::parse(&text).map_err(|error| {
         // Use only the message. The full error quotes the line, which may contain a secret.

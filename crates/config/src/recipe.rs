@@ -1,6 +1,6 @@
 //! The recipe that a provider's configuration names.
 
-use std::io::Read;
+use std::path::Path;
 
 use baton_journey::suggestions::{closest_name, one_of};
 use baton_journey::text::SourceText;
@@ -11,7 +11,8 @@ pub fn read_recipe(name_or_path: &str) -> Result<Recipe, String> {
     let text = match built_in().into_iter().find(|(name, _)| name.eq_ignore_ascii_case(name_or_path)) {
         Some((_, text)) => text.to_owned(),
         None if name_or_path.contains(['/', '.']) => {
-            file(name_or_path).map_err(|error| format!("refers to {name_or_path}, which cannot be read: {error}"))?
+            baton_text::read_small_file(Path::new(name_or_path), SourceText::BYTES_MAX as u64)
+                .map_err(|error| format!("refers to {name_or_path}, which cannot be read: {error}"))?
         }
         None => {
             let names = built_in().map(|(name, _)| name);
@@ -21,11 +22,4 @@ pub fn read_recipe(name_or_path: &str) -> Result<Recipe, String> {
     };
     let faults = |errors: Vec<_>| errors.iter().fold("is invalid:".to_owned(), |all, error| format!("{all}\n{error}"));
     Recipe::read(name_or_path, &text).map_err(faults)
-}
-
-fn file(path: &str) -> std::io::Result<String> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(SourceText::BYTES_MAX as u64).read_to_end(&mut bytes)?;
-    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.ok_or_else(|| std::io::Error::other("the file is not valid UTF-8; save it with that encoding"))
 }

@@ -4,8 +4,6 @@
 //! the value of such a key, because it may be the secret itself under the wrong key.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -105,18 +103,11 @@ fn replace(
     Ok(())
 }
 
-/// Reads a secret without what editors add: a byte order mark and trailing line breaks. Spaces are kept, because they
-/// may belong to a password.
+/// Reads a secret without the trailing line breaks that editors add. Spaces are kept, because they may
+/// belong to a password.
 fn read_secret(path: &Path, lines: LineLimit) -> Result<String, String> {
-    let mut bytes = Vec::new();
-    let length = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    let length = length.map_err(|error| format!("cannot be read: {error}"))?;
-    if length as u64 > FILE_BYTES_MAX {
-        return Err(format!("is larger than {FILE_BYTES_MAX} bytes: it must contain only the secret"));
-    }
-    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    let text = text.ok_or("is not valid UTF-8: save it with that encoding")?;
-    let secret = text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+    let text = baton_text::read_small_file(path, FILE_BYTES_MAX).map_err(|error| format!("cannot be read: {error}"))?;
+    let secret = text.trim_end_matches(['\r', '\n']);
     if secret.trim().is_empty() {
         return Err("is empty: it must contain the secret".to_owned());
     }

@@ -31,7 +31,7 @@ impl ContextsFile {
     /// service.
     pub(crate) fn read(process_env: &ProcessEnv) -> Result<Self, CliError> {
         let Some(path) = path(process_env).filter(|path| path.exists()) else { return Ok(Self::default()) };
-        let text = std::fs::read_to_string(&path).map_err(|error| CliError::file(&path, &error))?;
+        let text = baton_text::read_file(&path).map_err(|error| CliError::file(&path, &error))?;
         toml::from_str(&text).map_err(|error| {
             // The parser's error would quote the line, which may contain an API key.
             let line =

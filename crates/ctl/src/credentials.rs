@@ -1,10 +1,9 @@
 //! Finds the CA and API key of a command: in the flags, then the environment, then a saved context.
 
-use std::io::Read;
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use baton_client::{ClientConfig, InvalidKey, Key};
-use encoding_rs_io::DecodeReaderBytes;
 
 use crate::contexts::{ClusterContext, ContextsFile};
 use crate::{CliError, Endpoints, ProcessEnv};
@@ -65,14 +64,16 @@ impl CredentialArgs {
 }
 
 fn read(path: &Path) -> Result<Key, CliError> {
-    let mut text = String::new();
-    let read = if path == Path::new("-") {
-        std::io::stdin().read_line(&mut text)
-    } else {
-        std::fs::File::open(path).and_then(|file| DecodeReaderBytes::new(file).read_to_string(&mut text))
-    };
-    read.map_err(|error| CliError::file(path, &error))?;
+    let text = if path == Path::new("-") { read_line() } else { baton_text::read_file(path) };
+    let text = text.map_err(|error| CliError::file(path, &error))?;
     parse(&text, &path.display().to_string())
+}
+
+/// Reads one line of standard input, byte by byte, which leaves the rest for the command.
+fn read_line() -> io::Result<String> {
+    let mut line = String::new();
+    BufReader::with_capacity(1, baton_text::decode(io::stdin(), None)?).read_line(&mut line)?;
+    Ok(line)
 }
 
 fn parse(text: &str, source: &str) -> Result<Key, CliError> {

@@ -34,7 +34,11 @@ impl CliError {
 
     /// Creates the error for a file that could not be read or written.
     pub fn file(path: &std::path::Path, error: &std::io::Error) -> Self {
-        Self::new(CliExit::Failed, format!("{}: {error}", path.display()), "check the path and its permissions")
+        let message = format!("{}: {error}", path.display());
+        match error.get_ref() {
+            Some(cause) if cause.is::<baton_text::InvalidText>() => Self::new(CliExit::Refused, message, ""),
+            _ => Self::new(CliExit::Failed, message, "check the path and its permissions"),
+        }
     }
 }
 

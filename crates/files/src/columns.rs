@@ -72,7 +72,7 @@ impl FileImport {
     }
 
     pub(crate) fn all_cells(&self) -> io::Result<impl Iterator<Item = Result<RowCells, ImportRowError>>> {
-        Ok(self.rows(self.source.bytes()?).map(|row| {
+        Ok(self.rows(self.source.bytes()?)?.map(|row| {
             let row = row?;
             let values = match row.data {
                 RowData::Cells(cells) => cells,
@@ -84,7 +84,7 @@ impl FileImport {
 
     fn json_fields(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for row in self.rows(self.source.bytes()?).flatten() {
+        for row in self.rows(self.source.bytes()?)?.flatten() {
             let RowData::Object(object) = row.data else { continue };
             for (name, _) in object {
                 if names.len() <= COLUMNS_MAX && !names.contains(&name) {

@@ -37,7 +37,15 @@ impl CsvTable {
         let best = candidates.reduce(|best, next| if next.1.score() > best.1.score() { next } else { best });
         let (separator, candidate) =
             best.ok_or_else(|| ImportRowError::new(1, "the file is empty: expected a header row"))?;
-        Ok(Self { separator, header: Arc::new(candidate.into_header(sources)?) })
+        let line = candidate.line;
+        let header = candidate.into_header(sources)?;
+        // With hints, any name can become a trait or be a value itself.
+        let is_invalid = str::from_utf8(beginning).is_err_and(|error| error.error_len().is_some());
+        let garbled = header.names.iter().find(|name| name.contains(char::REPLACEMENT_CHARACTER));
+        if let Some(name) = garbled.filter(|_| is_invalid && !hints.is_empty()) {
+            return Err(ImportRowError::new(line, not_utf8(name)));
+        }
+        Ok(Self { separator, header: Arc::new(header) })
     }
 
     /// Returns the rows below the header.

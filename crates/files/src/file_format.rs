@@ -11,39 +11,21 @@ pub(super) enum FileFormat {
     Workbook,
 }
 
-/// The first bytes of unsupported formats, each with a description and advice.
-const UNSUPPORTED_FORMATS: [(&[u8], &str); 13] = [
-    (b"\xd0\xcf\x11\xe0", "a legacy or password-protected workbook: save it as .xlsx or `CSV UTF-8`"),
-    (b"PAR1", "a Parquet file: export CSV or JSON"),
-    (b"Obj\x01", "an Avro file: export CSV or JSON"),
-    (b"ORC", "an ORC file: export CSV or JSON"),
-    (b"SQLite format 3", "an SQLite database: export CSV or JSON"),
-    (b"%PDF", "a PDF file: export CSV or JSON"),
-    (b"BZh", "compressed with bzip2: decompress it first"),
-    (b"\x28\xb5\x2f\xfd", "compressed with zstd: decompress it first"),
-    (b"\xfd7zXZ", "compressed with xz: decompress it first"),
-    (b"7z\xbc\xaf", "compressed with 7-Zip: decompress it first"),
-    (b"<", "HTML or XML: export CSV or JSON"),
-    (b"{\\rtf", "an RTF document: export CSV or JSON"),
-    (b"PK\x05\x06", "an empty archive"),
-];
+/// Text has at most one control character in this many bytes. Compressed data has about one in ten.
+const BYTES_PER_CONTROL_MIN: usize = 32;
+
+/// A text of any length may have this many control characters, such as the end-of-file mark of DOS.
+const STRAY_CONTROLS_MAX: usize = 8;
 
 /// Detects the format from a file's first raw `bytes`, its first decoded `text` and its extension. Mapped columns
-/// (`has_columns`) suggest CSV. The error describes an unsupported format.
-pub(super) fn detect(
-    bytes: &[u8],
-    text: &[u8],
-    extension: &str,
-    has_columns: bool,
-) -> Result<FileFormat, &'static str> {
+/// (`has_columns`) suggest CSV. Returns `None` for a binary file that is not a workbook.
+pub(super) fn detect(bytes: &[u8], text: &[u8], extension: &str, has_columns: bool) -> Option<FileFormat> {
     if bytes.starts_with(b"PK\x03\x04") {
-        return Ok(FileFormat::Workbook);
+        return Some(FileFormat::Workbook);
     }
     let text = text.trim_ascii_start();
-    if let Some((_, what)) =
-        UNSUPPORTED_FORMATS.iter().find(|(beginning, _)| bytes.starts_with(beginning) || text.starts_with(beginning))
-    {
-        return Err(what);
+    if is_binary(text) {
+        return None;
     }
     let second = text.get(1..).and_then(|rest| rest.trim_ascii_start().first());
     let is_json = match text.first() {
@@ -52,11 +34,19 @@ pub(super) fn detect(
         _ => false,
     };
     let is_table = ["csv", "tsv", "tab", "txt"].contains(&extension) || has_columns;
-    Ok(if is_json || ["json", "jsonl", "ndjson"].contains(&extension) || !is_table {
+    Some(if is_json || ["json", "jsonl", "ndjson"].contains(&extension) || !is_table {
         FileFormat::Json
     } else {
         FileFormat::Csv
     })
+}
+
+/// Whether this is not the start of a text. Some databases write a NUL for an empty value, but not in a header.
+fn is_binary(text: &[u8]) -> bool {
+    // 0x1e starts each value of a JSON text sequence.
+    let controls = text.iter().filter(|byte| byte.is_ascii_control() && !b"\0\t\n\r\x1e".contains(byte)).count();
+    let mut first_line = text.iter().take_while(|byte| !b"\r\n".contains(byte));
+    first_line.any(|byte| *byte == 0) || controls > STRAY_CONTROLS_MAX.max(text.len() / BYTES_PER_CONTROL_MIN)
 }
 
 #[cfg(test)]
@@ -72,15 +62,19 @@ mod tests {
                 "{text} in .{extension}"
             );
         };
-        check("{\"userId\":1}", "csv", true, Ok(FileFormat::Json));
-        check("\n [ {", "txt", false, Ok(FileFormat::Json));
-        check("[Orders],total\n", "csv", false, Ok(FileFormat::Csv));
-        check("id,total\n", "csv", false, Ok(FileFormat::Csv));
-        check("id,total\n", "log", true, Ok(FileFormat::Csv));
-        check("id,total\n", "log", false, Ok(FileFormat::Json));
-        check("nonsense\n{}", "jsonl", true, Ok(FileFormat::Json));
-        check("PK\x03\x04", "csv", true, Ok(FileFormat::Workbook));
-        check("<html>", "xls", true, Err("HTML or XML: export CSV or JSON"));
-        check("PAR1", "", false, Err("a Parquet file: export CSV or JSON"));
+        check("{\"userId\":1}", "csv", true, Some(FileFormat::Json));
+        check("\n [ {", "txt", false, Some(FileFormat::Json));
+        check("[Orders],total\n", "csv", false, Some(FileFormat::Csv));
+        check("id,total\n", "csv", false, Some(FileFormat::Csv));
+        check("id,total\n", "log", true, Some(FileFormat::Csv));
+        check("id,total\n", "log", false, Some(FileFormat::Json));
+        check("nonsense\n{}", "jsonl", true, Some(FileFormat::Json));
+        check("PK\x03\x04", "csv", true, Some(FileFormat::Workbook));
+        check("ORCID,email\n", "csv", false, Some(FileFormat::Csv));
+        check("<id>,total\n1,\0\n\x1a", "csv", false, Some(FileFormat::Csv));
+        check(&"\x1e{}\n".repeat(100), "", false, Some(FileFormat::Json));
+        check("PAR1\x15\0", "csv", true, None);
+        check("\ni\0d\0\n\0", "csv", true, None);
+        check(&format!("%PDF-1.7\n{}", "x\x01yz\x12abcdefghijklmno".repeat(50)), "", false, None);
     }
 }

@@ -9,7 +9,7 @@ pub struct FileOptions {
     /// Time zone for times without a UTC offset, such as `Europe/Berlin`
     #[arg(long, value_name = "ZONE", value_parser = zone)]
     pub timezone: Option<TimeZone>,
-    /// Character encoding of the file if it is not Unicode, such as `windows-1252`
+    /// Character encoding of a file that is not UTF-8 and has no byte order mark, such as `windows-1252`
     #[arg(long, value_parser = encoding)]
     pub encoding: Option<&'static Encoding>,
     /// Sheet to read, if the workbook has several

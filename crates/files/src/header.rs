@@ -25,7 +25,7 @@ pub(super) struct TableHeader {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct HeaderCandidate {
     row: usize,
-    line: u64,
+    pub(super) line: u64,
     names: Vec<String>,
     /// How many of the requested columns it has.
     known: usize,

@@ -1,12 +1,10 @@
 //! Reads the input of an import from a file or stream, decompresses gzip, and converts it to UTF-8.
 
 use std::cell::RefCell;
-use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::path::Path;
 
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
-use encoding_rs_io::DecodeReaderBytesBuilder;
+use encoding_rs::Encoding;
 use flate2::read::MultiGzDecoder;
 
 use crate::InputFile;
@@ -30,8 +28,7 @@ pub(super) struct ByteSource {
 impl ByteSource {
     /// Opens a file; `-` is standard input.
     pub(super) fn open(path: &Path, encoding: Option<&'static Encoding>) -> io::Result<Self> {
-        let mut file: Box<dyn Read> =
-            if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
+        let mut file = baton_text::open(path)?;
         let mut head = Vec::new();
         file.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
         let is_stream = !path.metadata().is_ok_and(|file| file.is_file());
@@ -79,37 +76,23 @@ impl ByteSource {
         self.rest.is_none() || (self.head.len() as u64) < HEAD_BYTES
     }
 
-    /// Decompresses and decodes raw bytes of this source. Invalid UTF-8 is passed through unless another encoding is
-    /// known.
-    pub(super) fn text(&self, bytes: Box<dyn Read>) -> Box<dyn BufRead> {
-        let bytes = decompress(&self.head, bytes);
-        let encoding = self.encoding.or_else(|| self.detect_utf16());
-        let mut decoder = DecodeReaderBytesBuilder::new();
-        decoder.encoding(encoding).bom_override(true).strip_bom(true).utf8_passthru(encoding.is_none());
-        Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder.build(bytes)))
+    /// Decompresses and decodes raw bytes of this source. Bytes that cannot be decoded are left as invalid UTF-8.
+    pub(super) fn text(&self, bytes: Box<dyn Read>) -> io::Result<Box<dyn BufRead>> {
+        let text = baton_text::decode(decompress(&self.head, bytes), self.encoding)?;
+        Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, text)))
     }
 
     /// The first bytes of the text.
-    pub(super) fn text_head(&self) -> Vec<u8> {
+    pub(super) fn text_head(&self) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
         // The head of a compressed file ends mid-stream. The part that could be decompressed is enough.
-        let _ = self.text(Box::new(Cursor::new(self.head.clone()))).take(HEAD_BYTES).read_to_end(&mut text);
-        text
+        let _ = self.text(Box::new(Cursor::new(self.head.clone())))?.take(HEAD_BYTES).read_to_end(&mut text);
+        Ok(text)
     }
 
     /// Whether the encoding suggests a spreadsheet, which formats values for its user's locale.
     pub(super) fn is_from_spreadsheet(&self) -> bool {
-        self.encoding.is_some() || self.detect_utf16().is_some() || self.head.starts_with(b"\xff\xfe")
-    }
-
-    /// Detects UTF-16 without a byte-order mark, in which every other byte of ASCII text is 0.
-    fn detect_utf16(&self) -> Option<&'static Encoding> {
-        let is_zero = |index: usize| self.head.get(index).is_some_and(|byte| *byte == 0);
-        match [0, 1, 2, 3].map(is_zero) {
-            [false, true, false, true] => Some(UTF_16LE),
-            [true, false, true, false] => Some(UTF_16BE),
-            _ => None,
-        }
+        self.encoding.is_some() || self.head.starts_with(b"\xff\xfe")
     }
 }
 

@@ -51,8 +51,7 @@ impl InputFile {
         if path.is_file() {
             return Ok(Self::from_path(path));
         }
-        let mut stream: Box<dyn Read> =
-            if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
+        let mut stream = baton_text::open(path)?;
         let mut copy = tempfile::NamedTempFile::new()?;
         io::copy(&mut stream, &mut copy)?;
         Ok(Self {

@@ -66,7 +66,7 @@ impl FileImport {
 
     /// Its items from the beginning.
     pub fn items(&self) -> io::Result<impl Iterator<Item = Result<ImportedItem, ImportRowError>>> {
-        Ok(self.rows(self.source.bytes()?).map(|row| self.item(row?)))
+        Ok(self.rows(self.source.bytes()?)?.map(|row| self.item(row?)))
     }
 
     /// Opens a file of which only two columns are read: a text and its labels.
@@ -83,7 +83,7 @@ impl FileImport {
 
     /// The line and the mapped cells of each row. An empty cell is `null`.
     pub fn examples(&self) -> io::Result<impl Iterator<Item = Result<(u64, Vec<Value>), ImportRowError>>> {
-        Ok(self.rows(self.source.bytes()?).map(|row| row.and_then(|row| Ok((row.line, self.values(row)?.0)))))
+        Ok(self.rows(self.source.bytes()?)?.map(|row| row.and_then(|row| Ok((row.line, self.values(row)?.0)))))
     }
 
     /// The value of each mapped column, and the other fields of a JSON object.

@@ -56,6 +56,9 @@ use row::RowData;
 pub use row::{ImportRowError, RawRow};
 use workbook::Workbook;
 
+const NOT_TEXT: &str = "the file is neither text nor an .xlsx workbook: export it as CSV or JSON. If it is UTF-16 \
+                        without a byte order mark, pass `--encoding utf-16le` or `--encoding utf-16be`";
+
 /// The user's options for importing a file.
 #[derive(Debug, Clone, Default)]
 pub struct ImportOptions {
@@ -118,14 +121,14 @@ impl FileImport {
 
     /// `hints` are names by which the header row is recognised, but which it need not have.
     fn from_source(source: ByteSource, options: ImportOptions, hints: &[&str]) -> Result<Self, ImportOpenError> {
-        let beginning = source.text_head();
+        let beginning = source.text_head()?;
         let form = file_format::detect(
             source.head(),
             &beginning,
             &source.extension(),
             !options.columns.is_empty() || !hints.is_empty(),
         );
-        let form = form.map_err(|what| ImportOpenError::Refused(format!("the file is {what}")))?;
+        let form = form.ok_or_else(|| ImportOpenError::Refused(NOT_TEXT.to_owned()))?;
         let sources: Vec<&str> = options.columns.iter().map(|mapping| mapping.source.as_str()).collect();
         let refused = |error: ImportRowError| ImportOpenError::Refused(error.to_string());
         let table = match form {
@@ -141,7 +144,7 @@ impl FileImport {
 
     /// Reads the events from the start, which a stream allows only once. `wrap_reader` can observe the raw bytes.
     pub fn events(&self, wrap_reader: impl FnOnce(Box<dyn Read>) -> Box<dyn Read>) -> io::Result<EventReader<'_>> {
-        Ok(EventReader::new(self, self.rows(wrap_reader(self.source.bytes()?))))
+        Ok(EventReader::new(self, self.rows(wrap_reader(self.source.bytes()?))?))
     }
 
     /// Whether it can be read only once.
@@ -150,12 +153,12 @@ impl FileImport {
     }
 
     /// Parses `bytes` into rows. A workbook's rows are already loaded.
-    fn rows(&self, bytes: Box<dyn Read>) -> Rows {
-        match &self.table {
-            RowFormat::Json => Box::new(JsonRows::new(self.source.text(bytes))),
-            RowFormat::Csv(table) => Box::new(table.rows(self.source.text(bytes))),
+    fn rows(&self, bytes: Box<dyn Read>) -> io::Result<Rows> {
+        Ok(match &self.table {
+            RowFormat::Json => Box::new(JsonRows::new(self.source.text(bytes)?)),
+            RowFormat::Csv(table) => Box::new(table.rows(self.source.text(bytes)?)),
             RowFormat::Workbook(workbook) => Box::new(workbook.rows()),
-        }
+        })
     }
 
     /// Returns the header of a table; `None` for JSON.

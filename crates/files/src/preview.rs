@@ -167,10 +167,10 @@ impl FileImport {
             Arc::new(TableHeader { column_indexes: (0..header.names.len()).collect(), ..header.clone() })
         };
         let rows: Rows = match &self.table {
-            RowFormat::Json => self.rows(self.source.rereadable_bytes()?),
+            RowFormat::Json => self.rows(self.source.rereadable_bytes()?)?,
             RowFormat::Csv(table) => {
                 let table = CsvTable { header: all(&table.header), ..table.clone() };
-                Box::new(table.rows(self.source.text(self.source.rereadable_bytes()?)))
+                Box::new(table.rows(self.source.text(self.source.rereadable_bytes()?)?))
             }
             RowFormat::Workbook(workbook) => {
                 let mut workbook = workbook.clone();

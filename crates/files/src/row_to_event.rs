@@ -33,7 +33,7 @@ impl FileImport {
     fn check_paths(&self) -> Result<(), ImportOpenError> {
         let mut missing: Vec<&str> = self.options.columns.iter().map(|mapping| mapping.source.as_str()).collect();
         let mut example = None;
-        for row in self.rows(self.source.rereadable_bytes()?).filter_map(Result::ok) {
+        for row in self.rows(self.source.rereadable_bytes()?)?.filter_map(Result::ok) {
             let RowData::Object(object) = row.data else { continue };
             missing.retain(|source| find(&object, source).is_none());
             if missing.is_empty() {
@@ -186,7 +186,7 @@ impl FileImport {
         let readings = self.options.columns.iter().map(|mapping| mapping.cell_type(is_typed));
         let mut columns: Vec<(CellType, ColumnEvidence)> =
             readings.map(|cell_type| (cell_type, ColumnEvidence::default())).collect();
-        for row in self.rows(self.source.rereadable_bytes()?).filter_map(Result::ok) {
+        for row in self.rows(self.source.rereadable_bytes()?)?.filter_map(Result::ok) {
             let cells = match row.data {
                 RowData::Cells(cells) => cells,
                 RowData::Object(object) => self.cells(&object),

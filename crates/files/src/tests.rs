@@ -120,7 +120,6 @@ fn every_file_format_gives_the_same_events() {
         ("a.csv", format!("\u{feff}{csv}").into_bytes()),
         ("A.CSV", csv.replace(',', ";").replace("1042.5", "1.042,50 €").into_bytes()),
         ("a.tsv", [&b"\xff\xfe"[..], &wide].concat()),
-        ("a.txt", wide),
         ("a.csv.gz", packed.finish().unwrap()),
         ("a.csv", format!("sep=,\nOrders of March\n\n{csv},,\n").into_bytes()),
         ("a.csv", "total,when,customer\n7,1772359200,k2\n\"1,042.50\",2026-03-01 11:00 +0200,k1\n".into()),
@@ -239,7 +238,8 @@ fn invalid_file_is_refused_before_anything_is_sent() {
     check("a.csv", "id,id\n", &["customer_id=id"], "line 1: two columns are named `id`");
     check("A.CSV", "id,total\n1,2\n", &[], "no column is mapped to the customer ID");
     check("a.xlsx", "PK\x03\x04 and nothing", &["customer_id=id"], "the file is not an Excel workbook");
-    check("a.xls", "<html></html>", &["customer_id=id"], "the file is HTML or XML: export CSV or JSON");
+    check("a.xls", "<html></html>", &["customer_id=id"], "line 1: column `id` not found; the header has <html>");
+    check("a.parquet", "PAR1\x15\0", &[], "the file is neither text nor an .xlsx workbook");
     check("a.csv", "", &["customer_id=id"], "line 1: the file is empty");
 }
 
@@ -256,14 +256,37 @@ fn text_that_is_not_unicode_is_read_if_its_encoding_is_named() {
 }
 
 #[test]
-fn an_id_that_the_named_encoding_cannot_decode_is_refused() {
-    let file = FileOptions { encoding: Some(encoding_rs::UTF_8), ..FileOptions::default() };
-    let rows = import_with(
-        "a.jsonl",
-        b"{\"userId\": \"Zo\xeb\", \"event\": \"Seen\"}",
-        ImportOptions { file, ..ImportOptions::default() },
-    );
-    assert!(format_rows(rows.unwrap())[0].contains("has undecodable characters"));
+fn utf16_without_a_byte_order_mark_needs_its_encoding() {
+    let wide: Vec<u8> = "id\nZoë\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let read = |encoding| {
+        let file = FileOptions { encoding, ..FileOptions::default() };
+        let columns = mappings(&["customer_id=id"]);
+        import_with("a.csv", &wide, ImportOptions { columns, constants: mappings(&["name=Seen"]), file })
+    };
+    assert!(read(None).unwrap_err().to_string().contains("`--encoding utf-16le`"));
+    assert_eq!(read(Some(encoding_rs::UTF_16LE)).unwrap().remove(0).unwrap().event.customer_id, "Zoë");
+}
+
+#[test]
+fn only_the_row_with_undecodable_bytes_is_refused() {
+    let check = |name: &str, bytes: &[u8], columns: &[&str], expected: &str| {
+        let rows = import(name, bytes, columns, &["name=Seen"]).unwrap();
+        assert!(rows[0].as_ref().unwrap_err().to_string().starts_with(expected), "{rows:?}");
+        assert_eq!(rows[1].as_ref().unwrap().event.customer_id, "2");
+    };
+    let wide = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    let half_a_pair = [wide("\u{feff}id,city\n1,K"), vec![0, 0xd8], wide("ln\n2,Bonn\n")].concat();
+    check("a.csv", &half_a_pair, &["customer_id=id", "properties.city=city"], "line 2: column `city` is not UTF-8");
+    check("a.jsonl", b"{\"userId\": \"Zo\xeb\"}\n{\"userId\": \"2\"}", &[], "line 1: the value is not UTF-8");
+}
+
+#[test]
+fn the_first_column_can_have_any_name() {
+    for name in ["ORCID", "PAR1", "BZh", "<id>"] {
+        let text = format!("{name},id\nx,7\n");
+        let rows = import("a.csv", text.as_bytes(), &["customer_id=id"], &["name=Seen"]).unwrap();
+        assert_eq!(rows[0].as_ref().unwrap().event.customer_id, "7", "{name}");
+    }
 }
 
 #[test]

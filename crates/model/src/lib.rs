@@ -14,6 +14,7 @@ pub mod audit;
 pub mod brand;
 pub mod bucket;
 pub mod budget;
+pub mod byte_order_mark;
 pub mod cap_usage;
 pub mod capabilities;
 pub mod catch_up;

@@ -1,6 +1,7 @@
 //! Files with certificates and private keys.
 
 use std::fmt::Display;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use rustls::RootCertStore;
@@ -24,9 +25,10 @@ pub(crate) struct PemFile {
 
 impl PemFile {
     pub(crate) fn read(path: &Path) -> Result<Self, TlsError> {
-        let bytes =
-            std::fs::read(path).map_err(|error| TlsError { path: path.to_owned(), reason: error.to_string() })?;
-        // Editors put a byte order mark in front, and files that are joined may lack a line end between them.
+        let bytes = File::open(path)
+            .and_then(baton_text::read_bytes)
+            .map_err(|error| TlsError { path: path.to_owned(), reason: error.to_string() })?;
+        // Comments around the blocks may have any encoding, and joined files may lack a line end between them.
         let text = String::from_utf8_lossy(&bytes).replace("-----BEGIN", "\n-----BEGIN");
         Ok(Self { path: path.to_owned(), text })
     }

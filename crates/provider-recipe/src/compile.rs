@@ -46,7 +46,7 @@ const BATCH_MAX: usize = 10_000;
 impl Recipe {
     /// Parses and compiles a recipe. `name` identifies it in errors.
     pub fn read(name: &str, text: &str) -> Result<Self, Vec<DocumentError>> {
-        let source = SourceText::new(name, text.trim_start_matches('\u{feff}'));
+        let source = SourceText::new(name, text);
         let fault = |at, path, message| DocumentError {
             code: DiagnosticCode::InvalidValue,
             file: source.name.clone(),

@@ -351,7 +351,9 @@ fn tls_parameters(config: &SmtpConfig) -> Result<TlsParameters, SmtpConfigError>
     let failed = |source| SmtpConfigError::Tls { host: config.host.clone(), source };
     let mut builder = TlsParameters::builder(config.host.clone());
     if let Some(path) = &config.ca {
-        let pem = std::fs::read(path).map_err(|error| SmtpConfigError::Ca(error.to_string()))?;
+        let pem = std::fs::File::open(path)
+            .and_then(baton_text::read_bytes)
+            .map_err(|error| SmtpConfigError::Ca(error.to_string()))?;
         builder = builder.add_root_certificate(Certificate::from_pem(&pem).map_err(failed)?);
     }
     builder.build_rustls().map_err(failed)

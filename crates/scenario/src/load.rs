@@ -62,13 +62,12 @@ pub struct ScenarioLoadError {
 impl Scenario {
     /// Reads a file.
     pub fn load(path: &Path) -> Result<Self, ScenarioLoadError> {
-        let text = std::fs::read_to_string(path).map_err(|cause| ScenarioLoadError { path: path.to_owned(), cause })?;
+        let text = baton_text::read_file(path).map_err(|cause| ScenarioLoadError { path: path.to_owned(), cause })?;
         Ok(Self::parse(path, &text))
     }
 
     /// Parses a scenario. The files that it names are resolved relative to `path`.
     pub fn parse(path: &Path, text: &str) -> Self {
-        let text = text.trim_start_matches('\u{feff}');
         let divider = text.lines().position(|line| line.starts_with("===="));
         let script_from = divider.map_or(0, |divider| divider + 1);
         let documents = divider.map(|divider| {

@@ -351,7 +351,7 @@ impl<'s> ScenarioRunner<'s> {
             let path = self.scenario.path.with_file_name(name);
             let text = match &self.scenario.project {
                 Some(project) => (project.read)(&path).map_err(anyhow::Error::msg)?,
-                None => std::fs::read_to_string(&path).with_context(|| path.display().to_string())?,
+                None => baton_text::read_file(&path).with_context(|| path.display().to_string())?,
             };
             self.overlay_documents(&SourceText::new(&path.display().to_string(), &text))?;
         }

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use baton_model::byte_order_mark::without_mark;
 use baton_model::value::{Fields, Value, read_json};
-
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// The prefix that Confluent's serialisers put before JSON: a zero byte and the schema id.
 const SCHEMA_PREFIX_BYTES: usize = 5;
@@ -24,7 +23,7 @@ pub fn media_type(content_type: Option<&String>) -> String {
 /// Parses JSON, a sequence of JSON values as a list, or a form as an object of strings. An empty body, such as a Kafka
 /// tombstone, is null.
 pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
-    let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
+    let body = without_mark(body);
     let body = if body.first() == Some(&0) { body.get(SCHEMA_PREFIX_BYTES..).unwrap_or(body) } else { body };
     // By default, curl labels every body as a form.
     let looks_like_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));

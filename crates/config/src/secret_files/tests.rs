@@ -41,7 +41,7 @@ fn an_error_names_the_key_and_no_secret() {
         ("token", b"", "is empty"),
         ("token", b" \r\n", "is empty"),
         ("token", b"s3cret\nmore\n", "has several lines"),
-        ("token", b"\xff\xfes\0", "is not valid UTF-8"),
+        ("token", b"s3cret\xe9", "line 1 is neither UTF-8 nor UTF-16"),
         ("token", long.as_bytes(), "is larger than"),
         ("s3cret", b"", "cannot be read"),
         (".", b"", "cannot be read"),

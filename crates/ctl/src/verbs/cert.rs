@@ -86,7 +86,7 @@ impl NodeCertificateArgs {
     fn run(self, now: Timestamp) -> Result<CommandOutput, CliError> {
         let [authority, signer] = files(&self.dir, CA_FILE_STEM);
         let advice = "create a CA with `baton cert ca`, or pass its directory with `--dir`";
-        let signer = std::fs::read_to_string(&signer)
+        let signer = baton_text::read_file(&signer)
             .map_err(|error| CliError { advice: advice.to_owned(), ..CliError::file(&signer, &error) })?;
         let issued = CertificateAuthority::from_key(&signer)?.issue(&self.hosts, now, self.lifetime)?;
         let name = self.hosts[0].replace('*', "any");

@@ -1,11 +1,11 @@
 //! Reads the documents named on a command line, from files and recursively from directories.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use baton_wire::pb::v1 as pb;
 
-use crate::{CliError, CliExit};
+use crate::CliError;
 
 /// The extensions of document files, in any letter case.
 const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
@@ -52,8 +52,7 @@ impl DocumentSources {
         let mut files = Vec::new();
         for path in &self.files {
             if path.as_os_str() == "-" {
-                let text = io::read_to_string(io::stdin()).map_err(|error| CliError::file(path, &error))?;
-                files.push(pb::DocumentFile { name: "standard input".to_owned(), text });
+                files.push(pb::DocumentFile { name: "standard input".to_owned(), ..read_file(path)? });
             } else if path.is_dir() {
                 read_directory(path, extensions, &mut files)?;
             } else {
@@ -67,7 +66,7 @@ impl DocumentSources {
 /// Returns a note for the user if none of the files contains a document.
 pub(super) fn no_documents_note(files: &[pb::DocumentFile]) -> Option<String> {
     let is_said = |line: &str| {
-        let words = line.trim_start_matches('\u{feff}').trim();
+        let words = line.trim();
         !words.is_empty() && !words.starts_with('#') && words != "---"
     };
     let is_empty = files.iter().all(|file| !file.text.lines().any(is_said));
@@ -99,34 +98,18 @@ fn is_hidden_or_lock_file(path: &Path) -> bool {
     name.starts_with('.') || name.starts_with("~$")
 }
 
-/// Reads one file in UTF-8 or UTF-16.
+/// Reads one file; `-` is standard input.
 pub fn read_file(path: &Path) -> Result<pb::DocumentFile, CliError> {
-    let bytes = fs::read(path).map_err(|error| CliError::file(path, &error))?;
-    let text = decode(bytes).ok_or_else(|| {
-        let message = format!("{} is neither UTF-8 nor UTF-16", path.display());
-        CliError::new(CliExit::Refused, message, "save it as UTF-8, or use another file")
-    })?;
+    let text = baton_text::open(path).and_then(baton_text::read).map_err(|error| CliError::file(path, &error))?;
     // Where lines end in a carriage return alone, the first comment would have no end.
     let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
     Ok(pb::DocumentFile { name: path.display().to_string(), text })
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte-order mark, as some Windows editors save it.
-pub(super) fn decode(bytes: Vec<u8>) -> Option<String> {
-    let utf16 = |unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes[2..].chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-        String::from_utf16(&units).ok()
-    };
-    match bytes.as_slice() {
-        [0xff, 0xfe, ..] => utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => utf16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes).ok(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::CliExit;
 
     fn names(paths: &[&Path]) -> Result<Vec<String>, CliError> {
         let sources = DocumentSources { files: paths.iter().map(|path| path.to_path_buf()).collect() };
@@ -173,25 +156,15 @@ mod tests {
         }
         assert_eq!(names(&[directory.path()]).unwrap(), ["B.YAML", "a.yaml", "c.Yml", "d.JSON"]);
         let named = names(&[&directory.path().join("._a.yaml")]).unwrap_err();
-        assert!(named.message.ends_with("._a.yaml is neither UTF-8 nor UTF-16"), "{}", named.message);
+        assert!(named.message.contains("._a.yaml: line 1 is neither UTF-8 nor UTF-16"), "{}", named.message);
     }
 
     #[test]
     fn files_without_documents_get_a_note() {
         let file = |text: &str| pb::DocumentFile { name: "a.yaml".to_owned(), text: text.to_owned() };
         let expected = "no documents found in a.yaml, a.yaml: only blank lines and comments";
-        assert_eq!(no_documents_note(&[file(""), file("\u{feff}# later\n\n---\n  # more\n")]).unwrap(), expected);
+        assert_eq!(no_documents_note(&[file(""), file("# later\n\n---\n  # more\n")]).unwrap(), expected);
         assert_eq!(no_documents_note(&[file(""), file("# a topic\nkind: Topic\n")]), None);
-        assert_eq!(no_documents_note(&[file("\u{feff}kind: Topic\n")]), None);
-    }
-
-    #[test]
-    fn documents_are_decoded_as_editors_save_them() {
-        let utf16 = |unit: fn(u16) -> [u8; 2]| "\u{feff}id: é".encode_utf16().flat_map(unit).collect();
-        assert_eq!(decode(utf16(u16::to_le_bytes)).unwrap(), "id: é");
-        assert_eq!(decode(utf16(u16::to_be_bytes)).unwrap(), "id: é");
-        assert_eq!(decode("id: é".into()).unwrap(), "id: é");
-        assert_eq!(decode(b"id: \xe9".into()), None, "an encoding that says nothing of itself");
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::byte_order_mark::without_mark;
 use baton_model::send::Category;
 use baton_ports::channel::{EmailAttachment, RenderedMessage};
 use baton_ports::clock::{Clock, MachineTime};
@@ -131,7 +132,7 @@ fn is_unexpected_page(file: &EmailAttachment) -> bool {
     const MAY_BE_HTML: [&str; 7] = ["html", "htm", "xhtml", "txt", "xml", "xls", "doc"];
     let extension = file.name.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
     let beginning = String::from_utf8_lossy(&file.content[..file.content.len().min(1_024)]).to_ascii_lowercase();
-    let is_markup = beginning.trim_start_matches('\u{feff}').trim_start().starts_with('<');
+    let is_markup = without_mark(beginning.as_str()).trim_start().starts_with('<');
     let is_page = extension == "pdf" || ["<!doctype html", "<html"].iter().any(|tag| beginning.contains(tag));
     is_markup && is_page && !MAY_BE_HTML.contains(&extension.as_str())
 }

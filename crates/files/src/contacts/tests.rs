@@ -46,6 +46,12 @@ fn check(text: &str, expected: &[&str]) {
 }
 
 #[test]
+fn a_header_that_cannot_be_decoded_does_not_name_a_trait() {
+    let error = open("list.csv", b"Email,Stra\xdfe\na@x.org,Ring 1\n", None).err().unwrap().to_string();
+    assert!(error.contains("line 1: column `Stra\u{fffd}e` is not UTF-8"), "{error}");
+}
+
+#[test]
 fn a_list_means_the_same_however_it_is_saved() {
     let expected = [r#"zoe@x.org|yes|2022-03-14|{"first_name":"Zoë"}"#];
     for text in [
@@ -55,7 +61,8 @@ fn a_list_means_the_same_however_it_is_saved() {
         r#"{"email": "Zoë <zoe@x.org>", "firstName": "Zoë", "subscribed": true, "consent_time": 1647250000}"#,
     ] {
         check(text, &expected);
-        let utf16: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let marked = format!("\u{feff}{}", text.trim_start_matches('\u{feff}'));
+        let utf16: Vec<_> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(run(&open("list.txt", &utf16, None).unwrap()).0, expected, "{text}");
     }
     check("a@x.org\nb@x.org\n", &["a@x.org|yes||{}", "b@x.org|yes||{}"]);

@@ -6,6 +6,7 @@
 use std::fmt;
 use std::ops::Range;
 
+use baton_model::byte_order_mark::without_mark;
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::{Error, Location, Spanned};
 
@@ -32,7 +33,7 @@ pub struct YamlSyntaxError {
 
 /// Splits a source into its documents, each with the number of its first line. Empty documents are omitted.
 pub fn split_documents(source: &SourceText) -> Vec<SourceText> {
-    let text = source.text.strip_prefix('\u{feff}').unwrap_or(&source.text);
+    let text = without_mark::<str>(&source.text);
     let mut documents = Vec::new();
     let mut start = 0;
     let mut start_line = source.first_line;

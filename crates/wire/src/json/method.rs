@@ -1,6 +1,7 @@
 //! Transcodes the API's unary methods for JSON callers, using the descriptors: requests to protobuf, and responses and
 //! errors to JSON.
 
+use baton_model::byte_order_mark::without_mark;
 use bytes::Bytes;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
 use serde_json::{Value, json};
@@ -49,7 +50,7 @@ impl JsonMethod {
 
     /// Encodes a JSON body as the method's protobuf request. An empty body gives a request with no field set.
     pub fn request(&self, body: &[u8]) -> Result<Vec<u8>, JsonFault> {
-        let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii_end();
+        let body = without_mark(body).trim_ascii_end();
         if body.is_empty() {
             return Ok(Vec::new());
         }

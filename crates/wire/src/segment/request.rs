@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use baton_model::byte_order_mark::without_mark;
 use baton_model::value::encoded_bytes_min;
 use prost::Message;
 use serde_json::value::RawValue;
@@ -185,7 +186,7 @@ impl<'b> Request<'b> {
 /// oversized number. Only the call that contains one is then refused.
 pub fn as_json(body: &str) -> Cow<'_, str> {
     const WORDS: [&str; 2] = ["NaN", "Infinity"];
-    let mut rest = body.trim_start_matches('\u{feff}');
+    let mut rest = without_mark(body);
     if !WORDS.iter().any(|word| rest.contains(word)) {
         return Cow::Borrowed(rest);
     }

@@ -1,6 +1,7 @@
 //! `baton provider try`
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::PathBuf;
 
 use baton_config::LoadedConfig;
@@ -30,7 +31,9 @@ impl TryPayloadArgs {
     pub(super) fn run(self) -> Result<CommandOutput, CliError> {
         let loaded = LoadedConfig::load(self.config.as_deref(), &[]).map_err(|error| refused(&error))?;
         let recipe = ProviderTrial::recipe(&loaded.config, &self.name).map_err(|error| refused(&error))?;
-        let body = std::fs::read(&self.payload).map_err(|error| CliError::file(&self.payload, &error))?;
+        let body = File::open(&self.payload)
+            .and_then(baton_text::read_bytes)
+            .map_err(|error| CliError::file(&self.payload, &error))?;
         // JSON is recognised under this media type too.
         let form = ("content-type".to_owned(), "application/x-www-form-urlencoded".to_owned());
         let headers: BTreeMap<_, _> = [form].into_iter().chain(self.headers).collect();

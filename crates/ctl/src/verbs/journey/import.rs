@@ -1,7 +1,6 @@
 //! `baton journey import`
 
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use baton_importer::VendorFile;
 use serde_json::json;
@@ -27,8 +26,7 @@ impl JourneyImportArgs {
 }
 
 fn read(path: &Path) -> Result<VendorFile, CliError> {
-    let text = if path.as_os_str() == "-" { io::read_to_string(io::stdin()) } else { fs::read_to_string(path) };
-    let text = text.map_err(|error| CliError::file(path, &error))?;
+    let text = baton_text::open(path).and_then(baton_text::read).map_err(|error| CliError::file(path, &error))?;
     Ok(VendorFile { name: path.display().to_string(), text })
 }
 

@@ -246,9 +246,8 @@ impl ErasuresToRepeat {
     }
 
     fn add_file(&mut self, file: &Path) -> Result<(), CliError> {
-        let text = std::fs::read_to_string(file).map_err(|error| CliError::file(file, &error))?;
-        let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
-        for (number, line) in lines.filter(|(_, line)| !line.trim().is_empty()) {
+        let text = baton_text::read_file(file).map_err(|error| CliError::file(file, &error))?;
+        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
             let Some((id, line)) = parse(line.as_bytes()) else {
                 let message = format!("line {number} of {} is not an erasure", file.display());
                 return Err(CliError::new(CliExit::Refused, message, "pass a file from `baton erasure export`"));

@@ -1,13 +1,12 @@
 //! `baton source try`
 
-use std::io::{self, Read};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 
-use crate::verbs::documents::{DocumentSources, decode};
+use crate::verbs::documents::DocumentSources;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Show the events that a payload would produce.
@@ -34,7 +33,9 @@ impl SourceTryArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { payload, source, files, headers, key } = self;
         let files = if files.is_empty() { Vec::new() } else { DocumentSources { files }.read()? };
-        let body = read(&payload).map_err(|error| CliError::file(&payload, &error))?;
+        let body = baton_text::open(&payload)
+            .and_then(baton_text::read_bytes)
+            .map_err(|error| CliError::file(&payload, &error))?;
         let source = source.unwrap_or_default();
         let headers = headers.into_iter().collect();
         let request = pb::TrySourceRequest { workspace: 0, source, files, body, headers, key };
@@ -48,17 +49,6 @@ impl SourceTryArgs {
         };
         Ok(CommandOutput { exit, ..CommandOutput::new(shown, text(&tried)) })
     }
-}
-
-/// Reads a file, and converts it to UTF-8 if it is UTF-16.
-fn read(path: &Path) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    if path.as_os_str() == "-" {
-        io::stdin().read_to_end(&mut bytes)?;
-    } else {
-        bytes = std::fs::read(path)?;
-    }
-    Ok(decode(bytes.clone()).map_or(bytes, String::into_bytes))
 }
 
 fn header(text: &str) -> Result<(String, String), String> {

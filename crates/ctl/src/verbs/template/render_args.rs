@@ -1,6 +1,5 @@
 //! The arguments for rendering a template: its id, the customer, and the values that a journey would supply.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use baton_wire::json::to_exact;
@@ -74,7 +73,7 @@ fn object(fields: Vec<(String, Value)>) -> Option<Struct> {
 }
 
 fn read_event(path: &Path) -> Result<pb::Event, CliError> {
-    let text = fs::read_to_string(path).map_err(|error| CliError::file(path, &error))?;
+    let text = baton_text::read_file(path).map_err(|error| CliError::file(path, &error))?;
     event(&text).map_err(|reason| {
         CliError::usage(
             format!("{}: {reason}", path.display()),

@@ -50,6 +50,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["mail-parser"],                                          &["baton-mail"]),
     row(&["async-imap"],                                           &["baton-providers"]),
     row(&["age"],                                                  &["baton-backup"]),
+    row(&["encoding_rs_io"],                                       &["baton-text"]),
     row(&["csv"],                                                  &["baton-wire", "baton-ctl", "baton-files"]),
     row(&["prometheus-client", "tracing-subscriber"],              &["baton-telemetry"]),
     row(&["opentelemetry", "opentelemetry_sdk"],                   &["baton-telemetry"]),

@@ -1,0 +1,89 @@
+//! Reads the text that users give Baton in files and on standard input.
+//!
+//! Text is UTF-8, or UTF-16 with a byte order mark, as Windows programs save it. Every function here goes through
+//! [`decode`], so all files accept the same encodings. Bytes that are invalid in their encoding never become valid
+//! text.
+
+use std::fs::File;
+use std::io::{self, BufReader, Cursor, ErrorKind, Read};
+use std::path::Path;
+
+use encoding_rs::{Encoding, UTF_8};
+use encoding_rs_io::DecodeReaderBytesBuilder;
+
+/// The input is not text in a supported encoding. Functions return it inside an [`io::Error`].
+#[derive(Debug, thiserror::Error)]
+#[error("line {line} is neither UTF-8 nor UTF-16 with a byte order mark: save the file as UTF-8")]
+pub struct InvalidText {
+    /// The first line with an invalid byte, from 1.
+    pub line: usize,
+}
+
+/// Opens a file without decoding it; `-` is standard input.
+pub fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+    Ok(if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) })
+}
+
+/// Reads a file like [`read`].
+pub fn read_file(path: &Path) -> io::Result<String> {
+    read(File::open(path)?)
+}
+
+/// Reads a file like [`read`]. Fails with [`ErrorKind::FileTooLarge`] if it has more than `bytes_max` bytes.
+pub fn read_small_file(path: &Path, bytes_max: u64) -> io::Result<String> {
+    let mut file = File::open(path)?.take(bytes_max + 1);
+    let text = read(&mut file);
+    if file.limit() == 0 {
+        return Err(io::Error::new(ErrorKind::FileTooLarge, format!("it is larger than {bytes_max} bytes")));
+    }
+    text
+}
+
+/// Reads all of a text. Fails with [`InvalidText`] at an invalid byte or a NUL, which is how UTF-16 without a byte
+/// order mark shows.
+pub fn read(input: impl Read) -> io::Result<String> {
+    let bytes = read_bytes(input)?;
+    let valid = bytes.utf8_chunks().next().and_then(|chunk| chunk.valid().split('\0').next()).unwrap_or_default();
+    if valid.len() < bytes.len() {
+        return Err(io::Error::new(ErrorKind::InvalidData, InvalidText { line: valid.split('\n').count() }));
+    }
+    Ok(valid.to_owned())
+}
+
+/// Reads all that [`decode`] yields, for a format whose parser decides which bytes are valid.
+pub fn read_bytes(input: impl Read) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    decode(input, None)?.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Converts a stream to UTF-8, and removes its byte order mark. The mark overrides `encoding`, whose default is UTF-8.
+///
+/// What is invalid in the input is invalid UTF-8 in the output, so the caller can refuse just the row that has it.
+pub fn decode<'a>(mut input: impl Read + 'a, encoding: Option<&'static Encoding>) -> io::Result<Box<dyn Read + 'a>> {
+    let mut start = Vec::new();
+    input.by_ref().take(3).read_to_end(&mut start)?;
+    let encoding = Encoding::for_bom(&start).map(|(marked, _)| marked).or(encoding).filter(|known| *known != UTF_8);
+    let mut builder = DecodeReaderBytesBuilder::new();
+    let decoded = builder.encoding(encoding).utf8_passthru(true).strip_bom(true).build(Cursor::new(start).chain(input));
+    Ok(if encoding.is_some() { Box::new(BufReader::new(WithoutReplacements(decoded))) } else { Box::new(decoded) })
+}
+
+/// Turns the replacement characters of a decoder, which has no strict mode, back into invalid bytes. It needs large
+/// reads, which the decoder fills with whole characters.
+struct WithoutReplacements<R>(R);
+
+impl<R: Read> Read for WithoutReplacements<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.0.read(buffer)?;
+        for start in 0..length {
+            if buffer[start..length].starts_with("\u{fffd}".as_bytes()) {
+                buffer[start..start + 3].copy_from_slice(b"\xff\xff\xff");
+            }
+        }
+        Ok(length)
+    }
+}
+
+#[cfg(test)]
+mod tests;
