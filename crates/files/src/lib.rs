@@ -22,7 +22,6 @@ mod input;
 mod input_file;
 mod items;
 mod json_rows;
-mod json_splitter;
 mod mapping;
 mod message_ids;
 mod occurrences;
