@@ -1,88 +1,52 @@
 //! Decimal arithmetic, in which `0.1 + 0.2` is `0.3`.
 //!
 //! A price arrives as the nearest float, and its shortest decimal form is the intended value. Arithmetic on those
-//! digits is exact, and only the result is converted back to a float.
+//! digits is exact up to 28 digits, and only the result is converted back to a float. The conversions go through text,
+//! because those of `rust_decimal` can change the last digit.
 
-use crate::number::ArithmeticOperation;
+use rust_decimal::{Decimal, RoundingStrategy};
 
-/// The maximum number of decimal places. A number with more, such as `1e-40`, is computed in floating point.
-const PLACES_MAX: u32 = 30;
+use crate::number::{ArithmeticOperation, LiquidNumber};
 
-/// `digits × 10^-places`.
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Decimal {
-    digits: i128,
-    places: u32,
+/// Applies an operation. Returns `None` if an operand or the result does not fit 28 digits or decimal places.
+pub(crate) fn compute(left: LiquidNumber, operation: ArithmeticOperation, right: LiquidNumber) -> Option<f64> {
+    let left = Decimal::from_str_exact(&left.to_string()).ok()?.normalize();
+    let right = Decimal::from_str_exact(&right.to_string()).ok()?.normalize();
+    let result = match operation {
+        ArithmeticOperation::Plus => left.checked_add(right)?,
+        ArithmeticOperation::Minus => left.checked_sub(right)?,
+        ArithmeticOperation::Times if left.scale() + right.scale() > Decimal::MAX_SCALE => return None,
+        ArithmeticOperation::Times => left.checked_mul(right)?,
+        ArithmeticOperation::DividedBy => return quotient(left, right),
+        ArithmeticOperation::Modulo => {
+            let rest = left.checked_rem(right)?;
+            let has_other_sign = !rest.is_zero() && rest.is_sign_negative() != right.is_sign_negative();
+            if has_other_sign { rest.checked_add(right)? } else { rest }
+        }
+    };
+    result.to_string().parse().ok()
 }
 
-impl Decimal {
-    /// The shortest decimal that reads as this number, unless it is very large or small.
-    pub(crate) fn new(value: f64) -> Option<Self> {
-        let text = format!("{value:e}");
-        let (digits, exponent) = text.split_once('e')?;
-        let places = digits.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-        let places = i32::try_from(places).ok()? - exponent.parse::<i32>().ok()?;
-        let whole = Self { digits: digits.replace('.', "").parse().ok()?, places: 0 };
-        match u32::try_from(places) {
-            Ok(places) => (places <= PLACES_MAX).then_some(Self { places, ..whole }),
-            Err(_) => whole.widened(places.unsigned_abs()),
-        }
-    }
-
-    pub(crate) fn from_integer(whole: i64) -> Self {
-        Self { digits: i128::from(whole), places: 0 }
-    }
-
-    /// Returns the nearest float.
-    pub(crate) fn to_f64(self) -> f64 {
-        format!("{}e-{}", self.digits, self.places).parse().unwrap_or(f64::NAN)
-    }
-
-    /// Applies an operation. Returns `None` if the digits do not fit.
-    pub(crate) fn compute(self, operation: ArithmeticOperation, other: Self) -> Option<f64> {
-        if operation == ArithmeticOperation::Times {
-            let digits = self.digits.checked_mul(other.digits)?;
-            return Some(Self { digits, places: self.places + other.places }.to_f64());
-        }
-        let places = self.places.max(other.places);
-        let left = self.widened(places - self.places)?.digits;
-        let right = other.widened(places - other.places)?.digits;
-        let digits = match operation {
-            ArithmeticOperation::Plus => left.checked_add(right)?,
-            ArithmeticOperation::Minus => left.checked_sub(right)?,
-            ArithmeticOperation::Modulo => {
-                let rest = left.checked_rem(right)?;
-                if rest != 0 && (rest < 0) != (right < 0) { rest + right } else { rest }
-            }
-            ArithmeticOperation::Times | ArithmeticOperation::DividedBy => return Some(quotient(left, right)),
-        };
-        Some(Self { digits, places }.to_f64())
-    }
-
-    /// Rounds to `places` decimal places, half away from zero.
-    pub(crate) fn rounded(self, places: u32) -> Self {
-        let Some(unit) = self.places.checked_sub(places).and_then(|cut| 10_i128.checked_pow(cut)) else { return self };
-        let half = if self.digits < 0 { -(unit / 2) } else { unit / 2 };
-        Self { digits: (self.digits + half) / unit, places }
-    }
-
-    /// Returns whether the number is negative, and its digits before and after the point.
-    pub(crate) fn to_parts(self, places: u32) -> Option<(bool, String, String)> {
-        let rounded = self.rounded(places);
-        let digits = rounded.widened(places - rounded.places.min(places))?.digits;
-        let width = places as usize + 1;
-        let mut whole = format!("{:0width$}", digits.unsigned_abs());
-        let fraction = whole.split_off(whole.len() - places as usize);
-        Some((digits < 0, whole, fraction))
-    }
-
-    fn widened(self, by: u32) -> Option<Self> {
-        let digits = self.digits.checked_mul(10_i128.checked_pow(by)?)?;
-        Some(Self { digits, places: self.places + by })
-    }
+/// Rounds to `places` decimal places, half away from zero. Returns `None` if the whole part has too many digits.
+pub(crate) fn round(number: LiquidNumber, places: u32) -> Option<String> {
+    let decimal: Decimal = number.to_string().parse().ok()?;
+    Some(decimal.round_dp_with_strategy(places, RoundingStrategy::MidpointAwayFromZero).normalize().to_string())
 }
 
+/// Rounds like [`round`]. Returns whether the result is negative, its digits before the point, and `places` digits
+/// after it.
+pub(crate) fn to_parts(number: LiquidNumber, places: u32) -> Option<(bool, String, String)> {
+    let rounded = round(number, places)?;
+    let digits = rounded.trim_start_matches('-');
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    Some((rounded.starts_with('-'), whole.to_owned(), format!("{fraction:0<0$}", places as usize)))
+}
+
+/// Divides the digits as floats, because a decimal quotient has only 28 places, and a small one would lose digits.
 #[expect(clippy::cast_precision_loss, reason = "a quotient is a float, as in Liquid")]
-fn quotient(left: i128, right: i128) -> f64 {
-    left as f64 / right as f64
+fn quotient(mut left: Decimal, mut right: Decimal) -> Option<f64> {
+    let scale = left.scale().max(right.scale());
+    left.rescale(scale);
+    right.rescale(scale);
+    (left.scale() == right.scale()).then(|| left.mantissa() as f64 / right.mantissa() as f64)
 }

@@ -6,7 +6,7 @@ use std::fmt;
 use baton_model::number::is_in_exact_range;
 use baton_model::value::Value;
 
-use crate::decimal::Decimal;
+use crate::decimal;
 use crate::value::LiquidValue;
 
 /// One number.
@@ -85,8 +85,7 @@ impl LiquidNumber {
         if let (Self::Integer(left), Self::Integer(right)) = (self, other) {
             return compute_integers(operation, left, right).map(Self::Integer).ok_or_else(|| TOO_LARGE.to_owned());
         }
-        let decimals = self.decimal().zip(other.decimal());
-        let exact = decimals.and_then(|(left, right)| left.compute(operation, right));
+        let exact = decimal::compute(self, operation, other);
         let value = exact.unwrap_or_else(|| compute_floats(operation, self.to_f64(), other.to_f64()));
         let has_decimal_point = self.has_decimal_point() || other.has_decimal_point();
         if value.is_finite() { Ok(Self::Float { to_f64: value, has_decimal_point }) } else { Err(TOO_LARGE.to_owned()) }
@@ -94,17 +93,10 @@ impl LiquidNumber {
 
     /// Rounds half away from zero, as is usual for prices.
     pub(crate) fn rounded(self, places: u32) -> Self {
-        match self {
-            Self::Float { to_f64: value, has_decimal_point } if places > 0 => {
-                let value = Decimal::new(value).map_or(value, |decimal| decimal.rounded(places).to_f64());
-                Self::Float { to_f64: value, has_decimal_point }
-            }
-            Self::Float { to_f64: value, .. } => {
-                let value = Decimal::new(value).map_or_else(|| value.round(), |decimal| decimal.rounded(0).to_f64());
-                Self::from_integral_float(value)
-            }
-            Self::Integer(_) => self,
-        }
+        let Self::Float { to_f64: value, has_decimal_point } = self else { return self };
+        // A number that is too large for a decimal has no fraction.
+        let value = decimal::round(self, places).and_then(|digits| digits.parse().ok()).unwrap_or(value);
+        if places > 0 { Self::Float { to_f64: value, has_decimal_point } } else { Self::from_integral_float(value) }
     }
 
     pub(crate) fn floor(self) -> Self {
@@ -142,14 +134,6 @@ impl LiquidNumber {
                 compare_integer_with_float(right, value).map(Ordering::reverse)
             }
             (Self::Float { to_f64: left, .. }, Self::Float { to_f64: right, .. }) => left.partial_cmp(&right),
-        }
-    }
-
-    /// Its digits, unless it is very large or small.
-    pub(crate) fn decimal(self) -> Option<Decimal> {
-        match self {
-            Self::Integer(whole) => Some(Decimal::from_integer(whole)),
-            Self::Float { to_f64: value, .. } => Decimal::new(value),
         }
     }
 

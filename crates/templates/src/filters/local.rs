@@ -10,6 +10,7 @@ use jiff::{Timestamp, Zoned};
 use super::date::{DIRECTIVE_BYTES, instant, named_zone};
 use super::money::CURRENCY_SYMBOLS;
 use super::{FilterInput, FilterResult};
+use crate::decimal;
 use crate::locale::{MessageLocale, NumberStyle};
 use crate::number::LiquidNumber;
 use crate::value::LiquidValue;
@@ -87,7 +88,7 @@ fn is_number(value: &LiquidValue) -> bool {
 /// Returns the sign and the digits of a number. Without `places`, it has as many as it needs.
 fn write(value: &LiquidValue, places: Option<u32>, style: &NumberStyle) -> Result<(&'static str, String), String> {
     let number = LiquidNumber::from_value(value)?;
-    let parts = number.decimal().and_then(|decimal| decimal.to_parts(places.unwrap_or(PLACES_MAX)));
+    let parts = decimal::to_parts(number, places.unwrap_or(PLACES_MAX));
     let (is_negative, whole, fraction) = parts.ok_or_else(|| format!("`{number}` is too large to format"))?;
     let fraction = if places.is_some() { &fraction } else { fraction.trim_end_matches('0') };
     Ok((if is_negative { "-" } else { "" }, style.write(&whole, fraction)))

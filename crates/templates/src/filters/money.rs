@@ -3,6 +3,7 @@
 use baton_model::number::group_thousands;
 
 use super::{FilterInput, FilterResult};
+use crate::decimal;
 use crate::number::LiquidNumber;
 use crate::value::LiquidValue;
 
@@ -20,7 +21,7 @@ pub(super) fn money(input: &FilterInput<'_>) -> FilterResult {
     let currency = input.argument(0).to_text();
     let places = if ZERO_DECIMAL_CURRENCIES.contains(&&*currency) { 0 } else { 2 };
     let number = LiquidNumber::from_value(&input.value)?;
-    let written = number.decimal().and_then(|decimal| decimal.to_parts(places));
+    let written = decimal::to_parts(number, places);
     let (is_negative, whole, fraction) = written.ok_or_else(|| format!("`{number}` cannot be formatted as a price"))?;
     let sign = match CURRENCY_SYMBOLS.iter().find(|(code, _)| *code == currency) {
         Some((_, sign)) => (*sign).to_owned(),
