@@ -3,7 +3,7 @@
 //! It handles what encoders write for valid objects. For anything else, such as an unknown field, a message in two
 //! parts or a value that JSON cannot represent, it gives up, and [`request::decode`](crate::request::decode) produces
 //! the result or the error. Baton's encoding of an object is smaller than protobuf's, so the request need not be
-//! measured first.
+//! measured first. `docs/reference/benchmarks.md` has what it saves.
 
 use baton_model::value::{EncodedFields, FieldsEncoder, Value};
 use prost::encoding::{WireType, decode_key, decode_varint};
