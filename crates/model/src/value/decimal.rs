@@ -1,4 +1,7 @@
 //! Adds decimal fractions that are stored as doubles, so that 1.10 + 2.20 − 3.30 is 0.
+//!
+//! It does not use a decimal type, as templates do. A rule's budget counts 16 terms as one step, and converting a
+//! double to a decimal costs about 60 times as much as adding it here.
 
 /// The smallest number with 15 digits, which is as many as a double always preserves.
 const FIFTEEN_DIGITS: f64 = 1e14;
