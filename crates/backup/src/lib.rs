@@ -27,7 +27,7 @@ pub use directory::StoreDirectory;
 pub use encryption::{AgeIdentities, AgeRecipients};
 pub use error::{BackupError, BackupErrorKind};
 pub use inventory::{ArchiveHead, Inventory};
-pub use manifest::{BackupManifest, BackupPart};
+pub use manifest::{BackupManifest, BackupPart, ManifestError};
 pub use part_file::{BackupFile, PartWriter, PieceStream};
 pub use s3::S3Config;
 pub use series::CompleteBackup;

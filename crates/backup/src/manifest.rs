@@ -105,11 +105,14 @@ struct Header {
 
 /// Why a manifest cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ManifestError {
+pub enum ManifestError {
+    /// Its checksum does not match.
     #[error("it was corrupted or modified")]
     Changed,
+    /// It cannot be parsed.
     #[error("invalid JSON: {0}")]
     Json(#[from] serde_json::Error),
+    /// A newer version of Baton wrote it.
     #[error("it has backup format {0}, but this version reads only formats up to {NEWEST_FORMAT}")]
     Newer(u32),
 }

@@ -1,5 +1,7 @@
 //! Parses `host:port` addresses, where the host is a name or an IP address.
 
+use std::io;
+use std::io;
 use std::net::ToSocketAddrs;
 use std::net::{Ipv6Addr, SocketAddr};
 
@@ -8,52 +10,80 @@ use serde::de::Deserializer;
 use super::parse_with::ParseWith;
 use crate::Config;
 
+/// Why a text is not an address. The message is worded to follow the name of the key.
+#[derive(Debug, thiserror::Error)]
+pub enum AddressError {
+    /// It has only a port.
+    #[error("must include a host (found `{text}`): use `0.0.0.0:{port}` for all interfaces, or `127.0.0.1:{port}`")]
+    NoHost {
+        /// The address as it was written.
+        text: String,
+        /// What follows its colon.
+        port: String,
+    },
+    /// It is a URL.
+    #[error("must be `{address}`, without a scheme (found `{text}`)")]
+    Scheme {
+        /// The address as it was written.
+        text: String,
+        /// What follows its scheme.
+        address: String,
+    },
+    /// It is not a host and a port.
+    #[error("must {expected} (found `{text}`)")]
+    Malformed {
+        /// The address as it was written.
+        text: String,
+        /// The rule that it breaks.
+        expected: &'static str,
+    },
+    /// Its host name has no address.
+    #[error("must have a host name that resolves (found `{text}`): {source}")]
+    Unresolved {
+        /// The address as it was written.
+        text: String,
+        /// The resolver's error.
+        source: io::Error,
+    },
+}
+
 /// Parses a listen address such as `127.0.0.1:7400`, `localhost:7400` or `[::1]:7400`. Other host names are resolved.
-/// The error says what was expected, and is worded to follow the name of the key.
-pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
+pub fn listen_address(text: &str) -> Result<SocketAddr, AddressError> {
     let text = text.trim();
     if let Ok(address) = text.parse() {
         return Ok(address);
     }
     let port = text.strip_prefix('*').unwrap_or(text).strip_prefix(':');
     if let Some(port) = port.filter(|port| !port.contains(':')) {
-        return Err(format!(
-            "must include a host (found `{text}`): use `0.0.0.0:{port}` for all interfaces, or `127.0.0.1:{port}`"
-        ));
+        return Err(AddressError::NoHost { text: text.to_owned(), port: port.to_owned() });
     }
     let (host, port) = host_and_port(text)?;
     if host.eq_ignore_ascii_case("localhost") {
         // Clients connect to this address by default, whatever else `localhost` resolves to.
         return Ok(([127, 0, 0, 1], port).into());
     }
-    let found = (host, port)
-        .to_socket_addrs()
-        .map_err(|error| format!("must have a host name that resolves (found `{text}`): {error}"))?;
-    let mut found: Vec<SocketAddr> = found.collect();
-    found.sort_by_key(SocketAddr::is_ipv6);
-    found
-        .into_iter()
-        .next()
-        .ok_or_else(|| format!("must have a host name that resolves (found `{text}`): use an address of this machine"))
+    let unresolved = |source| AddressError::Unresolved { text: text.to_owned(), source };
+    let found = (host, port).to_socket_addrs().map_err(unresolved)?;
+    found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| unresolved(io::Error::other("use an address of this machine")))
 }
 
-/// Splits `host:port`. Errors are worded like those of [`listen_address`].
-pub fn host_and_port(text: &str) -> Result<(&str, u16), String> {
-    let advise = |advice: &str| Err(format!("{advice} (found `{text}`)"));
+/// Splits `host:port`.
+pub fn host_and_port(text: &str) -> Result<(&str, u16), AddressError> {
+    let advise = |expected| Err(AddressError::Malformed { text: text.to_owned(), expected });
     if let Some((_, address)) = text.split_once("://") {
-        return advise(&format!("must be `{}`, without a scheme", address.trim_end_matches('/')));
+        return Err(AddressError::Scheme { text: text.to_owned(), address: address.trim_end_matches('/').to_owned() });
     }
     if text.parse::<Ipv6Addr>().is_ok() || text.starts_with('[') && text.ends_with(']') {
-        return advise("must be an IPv6 address in brackets followed by a port, such as `[::1]:7400`");
+        return advise("be an IPv6 address in brackets followed by a port, such as `[::1]:7400`");
     }
     let Some((host, port)) = text.rsplit_once(':') else {
-        return advise("must be a host and a port, such as `127.0.0.1:7400`");
+        return advise("be a host and a port, such as `127.0.0.1:7400`");
     };
     let Ok(port) = port.parse() else {
-        return advise("must end in a port from 0 to 65535");
+        return advise("end in a port from 0 to 65535");
     };
     if host.is_empty() || host.contains(['/', ' ', '@']) || host.contains(':') && !host.starts_with('[') {
-        return advise("must be a host and a port, such as `127.0.0.1:7400`");
+        return advise("be a host and a port, such as `127.0.0.1:7400`");
     }
     Ok((host, port))
 }

@@ -33,7 +33,7 @@ mod sources;
 mod warnings;
 
 pub use access::{KeyConfig, LimitsConfig, TlsConfig};
-pub use address::listen_address;
+pub use address::{AddressError, listen_address};
 pub use archive::ArchiveConfig;
 pub use delivery::{
     ChannelConfig, DeliveryConfig, ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpSecurity,
@@ -44,7 +44,7 @@ pub use listeners::NodeConfig;
 pub use loading::{ConfigRow, LoadedConfig};
 pub use oidc::OidcConfig;
 pub use public::PublicConfig;
-pub use recipe::read_recipe;
+pub use recipe::{ReadRecipeError, read_recipe};
 pub use sources::{BrokerSecurity, ConnectionConfig, SigningConfig, SourcesConfig};
 
 use std::collections::BTreeMap;

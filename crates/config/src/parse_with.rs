@@ -5,9 +5,9 @@ use std::fmt;
 use serde::de::{Error, Visitor};
 
 /// Parses a string with the function, whose error must be worded to follow the name of the key: `is ..: expected ..`.
-pub(super) struct ParseWith<T>(pub(super) fn(&str) -> Result<T, String>);
+pub(super) struct ParseWith<T, F>(pub(super) fn(&str) -> Result<T, F>);
 
-impl<T> Visitor<'_> for ParseWith<T> {
+impl<T, F: fmt::Display> Visitor<'_> for ParseWith<T, F> {
     type Value = T;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

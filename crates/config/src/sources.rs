@@ -192,6 +192,8 @@ impl ConnectionConfig {
             ),
         ];
         let fault = faults.into_iter().find(|(_, is_wrong, _)| *is_wrong).map(|(key, _, what)| (key, what.to_owned()));
-        fault.or_else(|| self.servers.iter().find_map(|server| Some(("servers", host_and_port(server).err()?))))
+        fault.or_else(|| {
+            self.servers.iter().find_map(|server| Some(("servers", host_and_port(server).err()?.to_string())))
+        })
     }
 }

@@ -64,9 +64,36 @@ pub(super) struct ColumnContext<'a> {
     pub(super) evidence: &'a dyn Fn() -> ColumnEvidence,
 }
 
+/// Why a cell cannot be imported.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum CellError {
+    /// The cell does not have its column's type, or is damaged.
+    #[error("`{text}` in column `{column}` {fault}")]
+    Invalid {
+        /// The cell.
+        text: String,
+        /// The name of its column.
+        column: String,
+        /// What is wrong and what to write instead.
+        fault: String,
+    },
+    /// An id or a phone number has a fraction of zero.
+    #[error("`{text}` is written as a float: add --integer-ids to read it without the fraction")]
+    FloatId {
+        /// The cell.
+        text: String,
+    },
+    /// An id has lost characters, so that different ids could be equal.
+    #[error("the ID `{id}` has undecodable characters: pass the correct `--encoding`, or export the file as UTF-8")]
+    UndecodableId {
+        /// The id.
+        id: String,
+    },
+}
+
 impl CellType {
-    /// Parses a cell. Returns `None` if it is empty. The error says what is wrong and what to write instead.
-    pub(super) fn read(self, cell: &Value, column: &ColumnContext<'_>) -> Result<Option<Value>, String> {
+    /// Parses a cell. Returns `None` if it is empty.
+    pub(super) fn read(self, cell: &Value, column: &ColumnContext<'_>) -> Result<Option<Value>, CellError> {
         if cell.is_null() {
             return Ok(None);
         }
@@ -82,7 +109,8 @@ impl CellType {
         if is_nothing {
             return Ok(None);
         }
-        self.value(text, column).map(Some).map_err(|fault| format!("`{text}` in column `{}` {fault}", column.name))
+        let invalid = |fault| CellError::Invalid { text: text.to_owned(), column: column.name.to_owned(), fault };
+        self.value(text, column).map(Some).map_err(invalid)
     }
 
     fn value(self, text: &str, column: &ColumnContext<'_>) -> Result<Value, String> {

@@ -16,7 +16,7 @@ mod single;
 mod suggestion;
 mod vendor;
 
-pub use field::{ContactField, ContactStatus};
+pub use field::{ContactField, ContactStatus, UnknownStatus};
 pub use file::{ColumnQuestion, ContactColumn, ContactFile, ContactSettings};
 pub use import::{ContactImport, ImportLimits};
 pub use permission::PermissionHint;

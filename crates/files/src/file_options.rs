@@ -20,9 +20,20 @@ pub struct FileOptions {
     pub integer_ids: bool,
 }
 
+/// Why a value of [`FileOptions`] is invalid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum FileOptionError {
+    /// No time zone has that name.
+    #[error("unknown time zone: expected a name such as `Europe/Berlin` or `UTC`")]
+    UnknownZone,
+    /// No encoding has that name.
+    #[error("unknown encoding: expected a name such as `windows-1252`, `windows-1251`, `iso-8859-2` or `shift_jis`")]
+    UnknownEncoding,
+}
+
 impl FileOptions {
     /// Parses the options from the fields of a web form. Each can be empty.
-    pub fn parse(timezone: &str, character_encoding: &str, sheet: &str) -> Result<Self, String> {
+    pub fn parse(timezone: &str, character_encoding: &str, sheet: &str) -> Result<Self, FileOptionError> {
         Ok(Self {
             timezone: (!timezone.is_empty()).then(|| zone(timezone)).transpose()?,
             encoding: (!character_encoding.is_empty()).then(|| encoding(character_encoding)).transpose()?,
@@ -32,15 +43,10 @@ impl FileOptions {
     }
 }
 
-fn zone(name: &str) -> Result<TimeZone, String> {
-    baton_model::time::zone(name)
-        .ok_or_else(|| "unknown time zone: expected a name such as `Europe/Berlin` or `UTC`".to_owned())
+fn zone(name: &str) -> Result<TimeZone, FileOptionError> {
+    baton_model::time::zone(name).ok_or(FileOptionError::UnknownZone)
 }
 
-fn encoding(name: &str) -> Result<&'static Encoding, String> {
-    let known = Encoding::for_label(name.trim().as_bytes());
-    known.ok_or_else(|| {
-        "unknown encoding: expected a name such as `windows-1252`, `windows-1251`, `iso-8859-2` or `shift_jis`"
-            .to_owned()
-    })
+fn encoding(name: &str) -> Result<&'static Encoding, FileOptionError> {
+    Encoding::for_label(name.trim().as_bytes()).ok_or(FileOptionError::UnknownEncoding)
 }

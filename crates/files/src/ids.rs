@@ -4,6 +4,7 @@
 use baton_model::number::fits_double;
 use serde_json::Value;
 
+use super::CellError;
 use super::cell::trimmed;
 use super::{ColumnMapping, RowData};
 
@@ -77,11 +78,9 @@ fn each_float_in(prefix: &str, name: &str, value: &mut Value, columns: &[ColumnM
 }
 
 /// Refuses an id that lost characters in decoding, because different ids could become equal.
-pub(super) fn check_decoded(id: &str) -> Result<(), String> {
+pub(super) fn check_decoded(id: &str) -> Result<(), CellError> {
     if id.contains(char::REPLACEMENT_CHARACTER) {
-        return Err(format!(
-            "the ID `{id}` has undecodable characters: pass the correct `--encoding`, or export the file as UTF-8"
-        ));
+        return Err(CellError::UndecodableId { id: id.to_owned() });
     }
     Ok(())
 }

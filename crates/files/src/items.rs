@@ -104,7 +104,9 @@ impl FileImport {
             }
         };
         let read = |(index, (mapping, cell))| {
-            self.read(mapping, cell, &|| self.column_evidence(index)).map(Option::unwrap_or_default)
+            self.read(mapping, cell, &|| self.column_evidence(index))
+                .map(Option::unwrap_or_default)
+                .map_err(|error| error.to_string())
         };
         let values: Result<_, _> = columns.iter().zip(&cells).enumerate().map(read).collect();
         Ok((values.map_err(|fault| ImportRowError::new(line, fault))?, others))
@@ -124,7 +126,7 @@ impl FileImport {
                 format!("`{}` has no valid item ID: expected a string or an integer", columns[0].source),
             ));
         };
-        ids::check_decoded(&id).map_err(|message| ImportRowError::new(line, message))?;
+        ids::check_decoded(&id).map_err(|error| ImportRowError::new(line, error))?;
         Ok(ImportedItem { line, bytes, id, fields })
     }
 }

@@ -187,7 +187,7 @@ fn rows(line: u64, text: &[u8]) -> Result<VecDeque<RawRow>, ImportRowError> {
     let not_utf8 = "the value is not UTF-8: save the file as UTF-8, or specify its encoding with `--encoding`";
     let text = str::from_utf8(text).map_err(|_| ImportRowError::new(line, not_utf8))?;
     let value = serde_json::from_str::<Value>(text).map_err(|error| syntax_error(line, &error))?;
-    let calls = segment::calls(value).map_err(|message| ImportRowError::new(line, message))?;
+    let calls = segment::calls(value).map_err(|error| ImportRowError::new(line, error))?;
     let content_hash = xxh3_64(text.as_bytes());
     let bytes = text.len() / calls.len().max(1);
     Ok(calls.into_iter().map(|object| RawRow { line, bytes, data: RowData::Object(object), content_hash }).collect())

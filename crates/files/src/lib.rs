@@ -38,12 +38,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cell::ColumnEvidence;
-pub use cell::DayOrder;
+pub use cell::{CellError, DayOrder};
 pub use codes::{CodeList, read_codes};
 use csv_table::CsvTable;
 pub use events::{EventReader, ImportedEvent};
 use file_format::FileFormat;
-pub use file_options::FileOptions;
+pub use file_options::{FileOptionError, FileOptions};
 use input::ByteSource;
 pub use input_file::InputFile;
 pub use items::ImportedItem;

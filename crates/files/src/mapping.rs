@@ -50,6 +50,9 @@ pub enum ColumnMappingError {
          or traits.X"
     )]
     UnknownField(String),
+    /// The mapping of an item names no field.
+    #[error("expected FIELD=COLUMN, such as `price=Price:number`")]
+    NoItemField,
 }
 
 impl std::str::FromStr for ColumnMapping {
@@ -73,11 +76,10 @@ impl std::str::FromStr for ColumnMapping {
 
 impl ColumnMapping {
     /// Parses `FIELD=COLUMN[:TYPE]` for an item, which may have any field.
-    pub fn for_item(text: &str) -> Result<Self, String> {
+    pub fn for_item(text: &str) -> Result<Self, ColumnMappingError> {
         let sides = text.split_once('=').filter(|(field, _)| !field.is_empty());
-        let (field, source) = sides.ok_or("expected FIELD=COLUMN, such as `price=Price:number`")?;
-        let mapping: Self =
-            format!("properties.field={source}").parse().map_err(|error: ColumnMappingError| error.to_string())?;
+        let (field, source) = sides.ok_or(ColumnMappingError::NoItemField)?;
+        let mapping: Self = format!("properties.field={source}").parse()?;
         Ok(Self { cell_type: mapping.cell_type, ..Self::for_column(field.to_owned(), &mapping.source) })
     }
 

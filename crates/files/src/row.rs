@@ -1,5 +1,7 @@
 //! One row of a file, and what is wrong with one.
 
+use std::fmt::Display;
+
 use serde_json::{Map, Value};
 
 /// A row whose cells have not been interpreted yet.
@@ -39,8 +41,8 @@ pub struct ImportRowError {
 }
 
 impl ImportRowError {
-    pub(super) fn new(line: u64, message: impl Into<String>) -> Self {
-        Self { line, message: message.into(), ends_file: false, cells: Vec::new() }
+    pub(super) fn new(line: u64, message: impl Display) -> Self {
+        Self { line, message: message.to_string(), ends_file: false, cells: Vec::new() }
     }
 
     pub(super) fn unreadable(line: u64, error: &std::io::Error) -> Self {

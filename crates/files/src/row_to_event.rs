@@ -8,7 +8,7 @@ use baton_wire::segment;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value};
 
-use super::cell::{CellType, ColumnContext, ColumnEvidence, DayOrder, DecimalSign};
+use super::cell::{CellError, CellType, ColumnContext, ColumnEvidence, DayOrder, DecimalSign};
 use super::mapping::ColumnMapping;
 use super::{FileImport, ImportOpenError, ImportRowError, RawRow, RowData, RowFormat, ids};
 
@@ -50,9 +50,10 @@ impl FileImport {
     /// Converts a row to an event, without a message id if the row has none.
     pub(super) fn event(&self, row: RawRow) -> Result<pb::Event, ImportRowError> {
         let RawRow { line, data, .. } = row;
-        let event = self.object(data).and_then(segment::event).map_err(|message| ImportRowError::new(line, message))?;
+        let object = self.object(data).map_err(|message| ImportRowError::new(line, message))?;
+        let event = segment::event(object).map_err(|error| ImportRowError::new(line, error))?;
         for id in [&event.customer_id, &event.message_id] {
-            ids::check_decoded(id).map_err(|message| ImportRowError::new(line, message))?;
+            ids::check_decoded(id).map_err(|error| ImportRowError::new(line, error))?;
         }
         // Drop `sent_at`: a node would use it to correct clock skew, and so move archived events to today.
         Ok(pb::Event { sent_at: String::new(), ..event })
@@ -73,7 +74,9 @@ impl FileImport {
         }
         let mut has_value = vec![false; columns.len()];
         for (index, (mapping, cell)) in columns.iter().zip(&cells).enumerate() {
-            if let Some(value) = self.read(mapping, cell, &|| self.column_evidence(index))? {
+            if let Some(value) =
+                self.read(mapping, cell, &|| self.column_evidence(index)).map_err(|error| error.to_string())?
+            {
                 mapping.write(value, &mut event);
                 has_value[index] = true;
             }
@@ -109,7 +112,7 @@ impl FileImport {
         mapping: &ColumnMapping,
         cell: &Value,
         evidence: &dyn Fn() -> ColumnEvidence,
-    ) -> Result<Option<Value>, String> {
+    ) -> Result<Option<Value>, CellError> {
         let is_typed = matches!(self.table, RowFormat::Json);
         let column = ColumnContext {
             name: &mapping.source,
@@ -137,7 +140,10 @@ impl FileImport {
                     assumes_decimal_point: true,
                     evidence: &ColumnEvidence::default,
                 };
-                *value = CellType::EventTime(None).read(value, &column)?.unwrap_or_default();
+                *value = CellType::EventTime(None)
+                    .read(value, &column)
+                    .map_err(|error| error.to_string())?
+                    .unwrap_or_default();
             }
         }
         Ok(object)
@@ -154,7 +160,7 @@ impl FileImport {
         let typed = Value::from(constant.source.as_str());
         let value = match constant.cell_type(false) {
             CellType::Text | CellType::Id => Some(typed),
-            cell_type => cell_type.read(&typed, &column)?,
+            cell_type => cell_type.read(&typed, &column).map_err(|error| error.to_string())?,
         };
         value.ok_or_else(|| format!("`--set {}=` has no value", constant.field()))
     }

@@ -98,7 +98,8 @@ impl SegmentApi {
             let body = str::from_utf8(&body)
                 .map_err(|error| IngressError::Malformed(format!("the body is not UTF-8: {error}")))?;
             let body = segment::as_json(body);
-            let request = segment::Request::read(&body, endpoint).map_err(IngressError::Malformed)?;
+            let request =
+                segment::Request::read(&body, endpoint).map_err(|error| IngressError::Malformed(error.to_string()))?;
             let key = header_key.map_or_else(|| admit(request.write_key().map(str::to_owned)), Ok)?;
             (key, parse_calls(&request, &mut reservation, self.intake.has_visitors())?)
         };
@@ -184,7 +185,8 @@ fn parse_calls(
 ) -> Result<Vec<Result<PostedEvent, InvalidCall>>, IngressError> {
     reservation.grow_to(request.bytes())?;
     let nonce = generate(&SystemRandom::new()).expect("the system's random number generator is available").expose();
-    let read = request.calls(nonce).map(|call| call.map_err(|message| InvalidCall { field: None, message }));
+    let read =
+        request.calls(nonce).map(|call| call.map_err(|error| InvalidCall { field: None, message: error.to_string() }));
     Ok(read.map(|call| call.and_then(|call| to_posted_event(call, has_visitors))).collect())
 }
 

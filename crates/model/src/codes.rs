@@ -9,18 +9,25 @@ pub const CODES_MAX: u64 = 2_000_000;
 /// The longest code, in bytes.
 const CODE_BYTES_MAX: usize = 128;
 
+/// Why a recipient could not type a code. The message does not quote the code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidCode {
+    /// It is empty or too long.
+    #[error("expected a code of 1 to {CODE_BYTES_MAX} bytes")]
+    Length,
+    /// It has a space or a control character.
+    #[error("expected one code, without spaces")]
+    Space,
+}
+
 /// Returns a code without the spaces around it.
-///
-/// # Errors
-///
-/// If a recipient could not type it. The message does not quote the code.
-pub fn parse_code(text: &str) -> Result<&str, String> {
+pub fn parse_code(text: &str) -> Result<&str, InvalidCode> {
     let code = text.trim();
     if !(1..=CODE_BYTES_MAX).contains(&code.len()) {
-        return Err(format!("expected a code of 1 to {CODE_BYTES_MAX} bytes"));
+        return Err(InvalidCode::Length);
     }
     if code.contains(|sign: char| sign.is_whitespace() || sign.is_control()) {
-        return Err("expected one code, without spaces".to_owned());
+        return Err(InvalidCode::Space);
     }
     Ok(code)
 }

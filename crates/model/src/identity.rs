@@ -183,12 +183,19 @@ impl fmt::Display for MergeMode {
     }
 }
 
-impl FromStr for MergeMode {
-    type Err = String;
+/// A text is not the name of a [`MergeMode`].
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("invalid value `{text}`: expected `on`, `off` or `paused`")]
+pub struct UnknownMergeMode {
+    text: String,
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for MergeMode {
+    type Err = UnknownMergeMode;
+
+    fn from_str(text: &str) -> Result<Self, UnknownMergeMode> {
         let known = [Self::Off, Self::On, Self::Paused].into_iter().find(|mode| mode.to_string() == text);
-        known.ok_or_else(|| format!("invalid value `{text}`: expected `on`, `off` or `paused`"))
+        known.ok_or_else(|| UnknownMergeMode { text: text.to_owned() })
     }
 }
 

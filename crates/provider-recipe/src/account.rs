@@ -66,8 +66,8 @@ impl ProviderAccount {
         self.recipe.secrets.iter().filter_map(|key| self.value(key))
     }
 
-    /// Builds the request from a message's [`variables`](crate::variables). The error describes what the message lacks.
-    pub fn request(&self, message: &Fields) -> Result<HttpRequest, String> {
+    /// Builds the request from a message's [`variables`](crate::variables).
+    pub fn request(&self, message: &Fields) -> Result<HttpRequest, crate::RenderRequestError> {
         let removal =
             self.recipe.list.as_ref().filter(|_| message.get("action").and_then(Value::as_str) == Some("remove"));
         removal

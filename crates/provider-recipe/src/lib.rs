@@ -40,7 +40,7 @@ pub use built_in::built_in;
 pub use keyword::ReplyKeyword;
 pub use recipe::{ListRecipe, Recipe};
 pub use reply::{InboundReply, bare_address};
-pub use request::HttpRequest;
+pub use request::{HttpRequest, RenderRequestError};
 pub use responses::{HttpResponse, ResponseClass, ResponseVerdict};
 pub use unmatched::UnmatchedReason;
 pub use variables::variables;

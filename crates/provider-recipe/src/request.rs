@@ -39,6 +39,23 @@ pub(crate) enum BodyEncoding {
     Form,
 }
 
+/// What a message lacks for a recipe's request.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RenderRequestError {
+    /// The URL cannot be built.
+    #[error("a value in the URL is missing, or is `.` or `..`")]
+    Url,
+    /// The `when` of the body is false.
+    #[error("the provider's recipe requires `{condition}`")]
+    Requirement {
+        /// The expression.
+        condition: String,
+    },
+    /// The body would be empty.
+    #[error("the request body is empty because none of its fields has a value")]
+    EmptyBody,
+}
+
 impl RequestTemplate {
     /// Whether the URL, a header or the body mentions that variable.
     pub(crate) fn mentions(&self, variable: &str) -> bool {
@@ -46,9 +63,9 @@ impl RequestTemplate {
         self.url.mentions(variable) || shapes.any(|shape| shape.mentions(variable))
     }
 
-    /// Builds the request. The error describes what the message lacks.
-    pub(crate) fn render(&self, values: &[&Value]) -> Result<HttpRequest, String> {
-        let url = self.url.render(values, escape_for_url).ok_or("a value in the URL is missing, or is `.` or `..`")?;
+    /// Builds the request.
+    pub(crate) fn render(&self, values: &[&Value]) -> Result<HttpRequest, RenderRequestError> {
+        let url = self.url.render(values, escape_for_url).ok_or(RenderRequestError::Url)?;
         let header = |(name, shape): &(String, ValueTemplate)| {
             Some((name.clone(), escape_for_header(&text(&shape.value(values)?))))
         };
@@ -58,10 +75,9 @@ impl RequestTemplate {
             if let ValueTemplate::Object { when: Some(when), .. } = shape
                 && !when.is_true(values)
             {
-                return Err(format!("the provider's recipe requires `{}`", when.source()));
+                return Err(RenderRequestError::Requirement { condition: when.source().to_owned() });
             }
-            let value =
-                shape.value(values).ok_or("the request body is empty because none of its fields has a value")?;
+            let value = shape.value(values).ok_or(RenderRequestError::EmptyBody)?;
             let media_type;
             (media_type, body) = match encoding {
                 BodyEncoding::Json => ("application/json", value.to_string()),

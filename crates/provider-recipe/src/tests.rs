@@ -19,7 +19,9 @@ fn account(text: &str, given: &[(&str, &str)]) -> ProviderAccount {
 
 fn request(written: &str, message: &str) -> Result<HttpRequest, String> {
     let message: Fields = serde_json::from_str(message).unwrap();
-    account(&format!("{HEAD}{RESPONSE_RULES}request: {written}"), &[("token", "t")]).request(&message)
+    account(&format!("{HEAD}{RESPONSE_RULES}request: {written}"), &[("token", "t")])
+        .request(&message)
+        .map_err(|error| error.to_string())
 }
 
 #[test]

@@ -88,6 +88,17 @@ struct Transcript {
     response: Option<String>,
 }
 
+/// Why [`HttpProvider::fetch`] has no result yet.
+#[derive(Debug, thiserror::Error)]
+pub enum FetchError {
+    /// The request could not be built, authenticated or sent.
+    #[error("{}", .0.reason())]
+    Request(ProviderOutcome),
+    /// The provider responded with a temporary error.
+    #[error("the provider answered {0}")]
+    Status(StatusCode),
+}
+
 impl HttpProvider {
     /// Checks the account and prepares a client. Opens no connection yet.
     pub fn new(config: HttpProviderConfig) -> Result<Self, AccountError> {
@@ -165,16 +176,17 @@ impl HttpProvider {
 
     /// Gets a URL with the account's credentials. Returns `None` if the provider refuses that for good, and an error if
     /// a later request may succeed.
-    pub async fn fetch(&self, url: String, now: Timestamp) -> Result<Option<Vec<u8>>, String> {
-        let mut request = self.request(HttpRequest { method: "GET", url, headers: Vec::new(), body: String::new() })?;
+    pub async fn fetch(&self, url: String, now: Timestamp) -> Result<Option<Vec<u8>>, FetchError> {
+        let request = self.request(HttpRequest { method: "GET", url, headers: Vec::new(), body: String::new() });
+        let mut request = request.map_err(permanent_failure).map_err(FetchError::Request)?;
         let authenticated = self.authenticator.authenticate(&mut request, &Fields::new(), now).await;
-        authenticated.map_err(|outcome| outcome.reason().to_owned())?;
+        authenticated.map_err(FetchError::Request)?;
         let response = self.client.execute(request).await;
-        let response = response.map_err(|error| transport_failure(&error).reason().to_owned())?;
+        let response = response.map_err(|error| FetchError::Request(transport_failure(&error)))?;
         match response.status() {
             status if status.is_success() => Ok(Some(read_bounded(response, baton_mail::EMAIL_BYTES_MAX).await)),
             status if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS => Ok(None),
-            status => Err(format!("the provider answered {status}")),
+            status => Err(FetchError::Status(status)),
         }
     }
 
@@ -192,7 +204,7 @@ impl HttpProvider {
             })
         });
         let message = variables::for_delivery(delivery, &self.account, reference)?;
-        let written = self.account.request(&message).map_err(permanent_failure)?;
+        let written = self.account.request(&message).map_err(|error| permanent_failure(error.to_string()))?;
         let plain = transcript.is_some().then(|| written.body.clone());
         let mut request = self.request(written).map_err(permanent_failure)?;
         if let (Some(field), RenderedMessage::Email(email)) = (&self.account.recipe.file_field, &delivery.message)

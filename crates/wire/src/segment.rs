@@ -5,6 +5,7 @@
 //! kept in `context`, unless it is meant for the library's own server.
 
 mod calls;
+mod error;
 mod request;
 mod time;
 
@@ -16,6 +17,7 @@ use crate::json::into_exact;
 use crate::pb::v1::{Event, EventType};
 
 pub use calls::calls;
+pub use error::{CallError, InvalidEnvelope, RequestError};
 pub use request::{CALL_BYTES_MAX, Call, Endpoint, Request, as_json};
 
 /// Fields meant for a library's own server: credentials, routing and library metadata.
@@ -45,7 +47,7 @@ struct CallFields {
 }
 
 /// Parses a JSON object as an event. The error names the field and suggests a fix.
-pub fn event(object: Map<String, Value>) -> Result<Event, String> {
+pub fn event(object: Map<String, Value>) -> Result<Event, CallError> {
     let mut call = CallFields::default();
     for (name, value) in object {
         if !value.is_null() {
@@ -80,7 +82,7 @@ pub fn folded(name: &str) -> String {
 }
 
 impl CallFields {
-    fn set_field(&mut self, name: String, value: Value) -> Result<(), String> {
+    fn set_field(&mut self, name: String, value: Value) -> Result<(), CallError> {
         match folded(&name).as_str() {
             "customerid" | "userid" | "distinctid" => self.customer_id = id(&name, value)?,
             "anonymousid" => self.anonymous_id = id(&name, value)?,
@@ -114,13 +116,13 @@ impl CallFields {
         }
     }
 
-    fn event(mut self) -> Result<Event, String> {
+    fn event(mut self) -> Result<Event, CallError> {
         // A visitor's event also has the plain id as its customer, for nodes that do not know visitors.
         let (customer_id, anonymous_id) = match (self.customer_id.take(), self.anonymous_id.take()) {
             (None, Some(id)) => (Some(id.clone()), Some(format!("{VISITOR_PREFIX}{id}"))),
             (customer_id, id) => (customer_id, id.map(|id| id.trim_start_matches(VISITOR_PREFIX).to_owned())),
         };
-        let customer_id = customer_id.ok_or("the event has no customer id: set `customer_id` or `userId`")?;
+        let customer_id = customer_id.ok_or(CallError::NoCustomer)?;
         let name = self.event.take().or(self.name.take());
         let is_identify = name.is_none() && self.traits.is_some() && self.properties.is_none();
         let kind = self.kind.unwrap_or(if is_identify { EventType::Identify } else { EventType::Track });
@@ -173,55 +175,53 @@ fn object(fields: Option<Map<String, Value>>) -> (Option<Struct>, String) {
 /// Whether `name` merely repeats an event type that takes no name, as some libraries send it.
 fn repeats_kind(name: &str, kind: EventType) -> bool {
     let has_names = matches!(kind, EventType::Track | EventType::Page | EventType::Screen);
-    !has_names && event_type(name) == Ok(kind)
+    !has_names && event_type(name).is_ok_and(|named| named == kind)
 }
 
 /// Parses the name of an event type, such as `track`.
-pub fn event_type(name: &str) -> Result<EventType, String> {
+pub fn event_type(name: &str) -> Result<EventType, CallError> {
     let word = name.trim().to_ascii_uppercase();
     EventType::from_str_name(&format!("EVENT_TYPE_{}", word.trim_start_matches("EVENT_TYPE_")))
         .filter(|kind| *kind != EventType::Unspecified)
-        .ok_or_else(|| format!("unknown event type `{name}`: expected track, identify, page, screen, group or alias"))
+        .ok_or_else(|| CallError::UnknownType { name: name.to_owned() })
 }
 
 /// Parses an id from a string or a number. A blank id gives `None`.
-fn id(name: &str, value: Value) -> Result<Option<String>, String> {
+fn id(name: &str, value: Value) -> Result<Option<String>, CallError> {
     let id = match value {
         Value::String(text) => text,
         Value::Number(number) if number.is_f64() => {
-            return Err(format!(
-                "`{name}` is the number {number}, which may have lost digits: send it as a string, in quotes"
-            ));
+            return Err(CallError::FloatId { field: name.to_owned(), number });
         }
         Value::Number(number) => number.to_string(),
-        other => return Err(format!("`{name}` is {other}: expected a string")),
+        other => return Err(CallError::wrong_type(name, other, "a string")),
     };
     Ok(Some(id).filter(|id| !id.trim().is_empty()))
 }
 
-fn text(name: &str, value: Value) -> Result<String, String> {
+fn text(name: &str, value: Value) -> Result<String, CallError> {
     match value {
         Value::String(text) => Ok(text),
         Value::Number(number) => Ok(number.to_string()),
-        other => Err(format!("`{name}` is {other}: expected a string")),
+        other => Err(CallError::wrong_type(name, other, "a string")),
     }
 }
 
-fn flag(name: &str, value: &Value) -> Result<bool, String> {
+fn flag(name: &str, value: &Value) -> Result<bool, CallError> {
     match value {
         Value::Bool(flag) => Ok(*flag),
         Value::String(text) if text.eq_ignore_ascii_case("true") => Ok(true),
         Value::String(text) if text.is_empty() || text.eq_ignore_ascii_case("false") => Ok(false),
-        other => Err(format!("`{name}` is {other}: expected true or false")),
+        other => Err(CallError::wrong_type(name, other.clone(), "true or false")),
     }
 }
 
-fn fields(name: &str, value: Value) -> Result<Map<String, Value>, String> {
+fn fields(name: &str, value: Value) -> Result<Map<String, Value>, CallError> {
     match value {
         Value::Object(fields) => Ok(fields),
         // PHP serialises an empty object as an empty list.
         Value::Array(items) if items.is_empty() => Ok(Map::new()),
-        other => Err(format!("`{name}` is {other}: expected an object, such as {{\"total\": 8}}")),
+        other => Err(CallError::wrong_type(name, other, "an object, such as {\"total\": 8}")),
     }
 }
 

@@ -240,7 +240,7 @@ impl ArchiveRound {
     }
 
     /// Reads what [`Self::to_text`] wrote.
-    pub fn from_text(text: &str) -> Result<Self, String> {
-        manifest::from_text(text).map_err(|error| error.to_string())
+    pub fn from_text(text: &str) -> Result<Self, manifest::ManifestError> {
+        manifest::from_text(text)
     }
 }

@@ -22,7 +22,7 @@ fn addresses_parse_or_report_the_expected_form() {
         ("localhost:70000", "must end in a port"),
     ];
     for (text, expected) in table {
-        let found = listen_address(text).map_or_else(|error| error, |address| address.to_string());
+        let found = listen_address(text).map_or_else(|error| error.to_string(), |address| address.to_string());
         assert!(found.contains(expected), "{text}: {found}");
     }
 }

@@ -160,17 +160,22 @@ fn settings(form: &PageUrl, choices: &PageUrl) -> Result<ContactSettings, String
             "mdy" => Some(DayOrder::MonthFirst),
             _ => None,
         },
-        file: FileOptions::parse(form.get("timezone"), form.get("encoding"), form.get("sheet"))?,
+        file: FileOptions::parse(form.get("timezone"), form.get("encoding"), form.get("sheet"))
+            .map_err(|error| error.to_string())?,
         ..ContactSettings::default()
     };
     for (name, choice) in choices.fields() {
         let Some((kind, encoded)) = name.split_once('.').filter(|_| !choice.is_empty()) else { continue };
         let subject = form_urlencoded::parse(encoded.as_bytes()).next().unwrap_or_default().0;
         if kind == "value" {
-            settings.meanings.push((subject.into_owned(), choice.parse()?));
+            settings
+                .meanings
+                .push((subject.into_owned(), choice.parse::<ContactStatus>().map_err(|error| error.to_string())?));
         } else {
             let (field, reading) = choice.split_at(choice.find(':').unwrap_or(choice.len()));
-            settings.columns.push(ColumnMapping::for_item(&format!("{field}={subject}{reading}"))?);
+            settings.columns.push(
+                ColumnMapping::for_item(&format!("{field}={subject}{reading}")).map_err(|error| error.to_string())?,
+            );
         }
     }
     Ok(settings)

@@ -26,7 +26,7 @@ impl RecipeAccount {
         timeout: Duration,
     ) -> Result<(Self, HttpProvider), ProviderSetupError> {
         check_name_in_urls(name, "`http`")?;
-        let recipe = read_recipe(&config.recipe).map_err(|reason| key_error(name, "recipe", reason))?;
+        let recipe = read_recipe(&config.recipe).map_err(|error| key_error(name, "recipe", error.to_string()))?;
         let wrong_key = |AccountError { key, reason }| key_error(name, &key, reason);
         let given = config.keys.iter().map(|(key, value)| (key.as_str(), value.expose())).collect();
         let account = Arc::new(ProviderAccount::new(recipe, &given).map_err(wrong_key)?);

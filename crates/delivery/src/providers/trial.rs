@@ -79,7 +79,7 @@ impl ProviderTrial {
             Some(_) => return Err(key_error(name, "type", "is not `http`, so the provider has no recipe")),
             None => name,
         };
-        read_recipe(written).map_err(|reason| key_error(name, "recipe", reason))
+        read_recipe(written).map_err(|error| key_error(name, "recipe", error.to_string()))
     }
 
     /// Makes one attempt. No other provider of the configuration is looked at.

@@ -15,7 +15,9 @@ fn read(
     for cell in among {
         evidence.add(&json!(cell), cell_type);
     }
-    cell_type.read(cell, &ColumnContext { name: "c", zone: None, assumes_decimal_point, evidence: &|| evidence })
+    cell_type
+        .read(cell, &ColumnContext { name: "c", zone: None, assumes_decimal_point, evidence: &|| evidence })
+        .map_err(|error| error.to_string())
 }
 
 fn check(cell_type: CellType, cell: impl Into<Value>, expected: impl Into<Value>) {

@@ -157,12 +157,18 @@ impl ContactStatus {
     }
 }
 
-impl FromStr for ContactStatus {
-    type Err = String;
+/// A name is not that of a [`ContactStatus`].
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("unknown status `{name}`: expected one of {}", ContactStatus::ALL.map(ContactStatus::name).join(", "))]
+pub struct UnknownStatus {
+    name: String,
+}
 
-    fn from_str(name: &str) -> Result<Self, String> {
+impl FromStr for ContactStatus {
+    type Err = UnknownStatus;
+
+    fn from_str(name: &str) -> Result<Self, UnknownStatus> {
         let known = Self::ALL.into_iter().find(|status| status.name() == name);
-        known
-            .ok_or_else(|| format!("unknown status `{name}`: expected one of {}", Self::ALL.map(Self::name).join(", ")))
+        known.ok_or_else(|| UnknownStatus { name: name.to_owned() })
     }
 }

@@ -13,7 +13,8 @@ use super::suggestion::is_phone;
 use super::vendor::contains;
 use super::{ColumnQuestion, ContactField, ContactFile, ContactStatus, PermissionHint, RowCells, RowOutcome};
 use crate::cell::{
-    CellType, ColumnContext, ColumnEvidence, boolean, email, is_non_text_null_marker, is_null_marker, unwrap_cell,
+    CellError, CellType, ColumnContext, ColumnEvidence, boolean, email, is_non_text_null_marker, is_null_marker,
+    unwrap_cell,
 };
 use crate::ids;
 
@@ -200,7 +201,7 @@ impl ContactFile {
     }
 
     /// The time in a column that is mapped to one.
-    pub fn time(&self, row: &RowCells, column: usize) -> Result<Option<Timestamp>, String> {
+    pub fn time(&self, row: &RowCells, column: usize) -> Result<Option<Timestamp>, CellError> {
         if !has_time(&row.values[column]) {
             return Ok(None);
         }
@@ -208,7 +209,7 @@ impl ContactFile {
     }
 
     /// The email address, phone number or id in a column.
-    pub fn identifier(&self, row: &RowCells, column: usize) -> Result<Option<String>, String> {
+    pub fn identifier(&self, row: &RowCells, column: usize) -> Result<Option<String>, CellError> {
         let Some(mut mapping) = self.import.options.columns.get(column).cloned() else { return Ok(None) };
         mapping.cell_type = mapping.cell_type.filter(|reading| *reading == CellType::Verbatim).or(Some(CellType::Id));
         let cell = &*unguarded(&row.values[column], mapping.cell_type);
@@ -217,10 +218,7 @@ impl ContactFile {
                 return Ok(Some(text(&integer).into_owned()));
             }
             // The zero after the point would become a digit, giving a different phone number.
-            return Err(format!(
-                "`{}` is written as a float: add --integer-ids to read it without the fraction",
-                text(cell)
-            ));
+            return Err(CellError::FloatId { text: text(cell).into_owned() });
         }
         let value = self.import.read(&mapping, cell, &|| self.import.column_evidence(column))?;
         let value = value.map(|value| text(&value).into_owned());
@@ -298,20 +296,27 @@ impl ContactFile {
         }
         match &self.columns[column].field {
             ContactField::CustomerId => {
-                contact.customer_id = self.identifier(row, column)?.unwrap_or_default();
+                contact.customer_id =
+                    self.identifier(row, column).map_err(|error| error.to_string())?.unwrap_or_default();
                 let written = row.values[column].as_str().map(unwrap_cell).filter(|id| id.starts_with('\''));
                 written.unwrap_or_default().clone_into(&mut contact.former_customer_id);
             }
             // Segments may read these columns too.
             ContactField::SmsStatus | ContactField::SmsUnsubscribed | ContactField::WhatsappStatus => {
                 if let ContactField::Trait(name) = ContactField::trait_for(&self.columns[column].name) {
-                    contact.traits.extend(self.value(row, column)?.map(|value| (name, value)));
+                    contact
+                        .traits
+                        .extend(self.value(row, column).map_err(|error| error.to_string())?.map(|value| (name, value)));
                 }
             }
             ContactField::ConsentTime | ContactField::StatusTime => {
-                contact.consent_time = contact.consent_time.max(self.time(row, column)?);
+                contact.consent_time =
+                    contact.consent_time.max(self.time(row, column).map_err(|error| error.to_string())?);
             }
-            ContactField::UpdateTime => contact.update_time = contact.update_time.max(self.time(row, column)?),
+            ContactField::UpdateTime => {
+                contact.update_time =
+                    contact.update_time.max(self.time(row, column).map_err(|error| error.to_string())?)
+            }
             ContactField::Tags => contact.set_trait(TAGS_TRAIT.to_owned(), list(&row.values[column]).into()),
             ContactField::Attributes => {
                 let attributes: Map<_, _> = serde_json::from_str(&row.text(column))
@@ -323,7 +328,9 @@ impl ContactFile {
             ContactField::Phone => self.read_phone(contact, row, column)?,
             ContactField::Trait(name) if name == "phone" => self.read_phone(contact, row, column)?,
             ContactField::Trait(name) => {
-                contact.traits.extend(self.value(row, column)?.map(|value| (name.clone(), value)));
+                contact.traits.extend(
+                    self.value(row, column).map_err(|error| error.to_string())?.map(|value| (name.clone(), value)),
+                );
             }
             _ => {}
         }
@@ -332,7 +339,11 @@ impl ContactFile {
 
     fn read_phone(&self, contact: &mut ContactRow, row: &RowCells, column: usize) -> Result<(), String> {
         if self.phone_column().is_none_or(|address| address == column) {
-            contact.traits.extend(self.identifier(row, column)?.map(|phone| ("phone".to_owned(), phone.into())));
+            contact.traits.extend(
+                self.identifier(row, column)
+                    .map_err(|error| error.to_string())?
+                    .map(|phone| ("phone".to_owned(), phone.into())),
+            );
         }
         Ok(())
     }
@@ -341,7 +352,7 @@ impl ContactFile {
         self.columns.iter().zip(&row.values).filter(move |(column, _)| column.field == *field).map(|(_, cell)| cell)
     }
 
-    fn value(&self, row: &RowCells, column: usize) -> Result<Option<Value>, String> {
+    fn value(&self, row: &RowCells, column: usize) -> Result<Option<Value>, CellError> {
         let proofs = || self.import.column_evidence(column).or_order(self.day_order);
         let mapping = &self.import.options.columns[column];
         let cell = &*unguarded(&row.values[column], mapping.cell_type);

@@ -56,7 +56,7 @@ impl ProviderCallbacks {
                 && let Some(fetcher) = &known.fetcher
             {
                 let content = fetcher.fetch(url, self.providers.clock.wall_now()).await;
-                let content = content.map_err(|reason| InternalCallError { reason })?;
+                let content = content.map_err(|error| InternalCallError { reason: error.to_string() })?;
                 if content.and_then(|content| known.account.complete_reply(&mut reply, &content)).is_none() {
                     results.push(Err(UnmatchedReason::NoText));
                 }

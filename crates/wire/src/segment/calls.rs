@@ -3,12 +3,14 @@
 
 use serde_json::{Map, Value};
 
+use super::CallError;
+
 /// The fields that calls inherit from their envelope.
 pub(super) const INHERITED: [&str; 2] = ["context", "sentAt"];
 
 /// Returns the posted calls as objects for [`event`](super::event). A call inherits the envelope's `context` and
 /// `sentAt` unless it sets them itself.
-pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
+pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, CallError> {
     match posted {
         Value::Array(items) => {
             let calls = items.into_iter().map(calls).collect::<Result<Vec<_>, _>>()?;
@@ -26,9 +28,7 @@ pub fn calls(posted: Value) -> Result<Vec<Map<String, Value>>, String> {
             }
             Ok(calls)
         }
-        other => Err(format!(
-            "`{other}` is not an event: expected an object, such as {{\"userId\": \"ada\", \"event\": \"Signed Up\"}}"
-        )),
+        other => Err(CallError::NotAnEvent(other)),
     }
 }
 

@@ -12,8 +12,8 @@ use serde_json::{Map, Value};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::calls::{INHERITED, inherit};
-use super::{clear, event, folded};
-use crate::limits::{OBJECT_BYTES_MAX, REQUEST_BYTES_MAX, too_many_values};
+use super::{CallError, InvalidEnvelope, RequestError, clear, event, folded};
+use crate::limits::{OBJECT_BYTES_MAX, REQUEST_BYTES_MAX};
 use crate::pb::v1::{Event, EventType};
 
 /// Segment's size limit for a call, 32 KB. In a batch, only the oversized call is refused.
@@ -23,7 +23,7 @@ pub const CALL_BYTES_MAX: usize = 32 * 1024;
 const BATCH_BYTES_MAX: usize = 500 * 1024;
 
 /// Segment's bound of the calls of a batch. One with more is refused.
-const BATCH_CALLS_MAX: usize = 2_500;
+pub(super) const BATCH_CALLS_MAX: usize = 2_500;
 
 /// The normalised name of the context field with the site's signature of the user id. It is never stored, because it
 /// allows impersonating that user.
@@ -88,33 +88,27 @@ impl Endpoint {
 }
 
 impl<'b> Request<'b> {
-    /// Splits a body that [`as_json`] returned into its calls. The error suggests a fix.
-    pub fn read(body: &'b str, endpoint: Endpoint) -> Result<Self, String> {
-        let whole: &RawValue =
-            serde_json::from_str(body).map_err(|error| format!("the body is not valid JSON: {error}"))?;
+    /// Splits a body that [`as_json`] returned into its calls.
+    pub fn read(body: &'b str, endpoint: Endpoint) -> Result<Self, RequestError> {
+        let whole: &RawValue = serde_json::from_str(body).map_err(RequestError::InvalidJson)?;
         let fields = object(whole);
         let calls = match endpoint {
-            Endpoint::One(_) => {
-                fields.is_some().then(|| vec![whole]).ok_or("the body is not a JSON object: expected a single call")?
-            }
+            Endpoint::One(_) => fields.is_some().then(|| vec![whole]).ok_or(RequestError::NotACall)?,
             Endpoint::Batch => {
                 let list = fields.as_ref().map_or(Some(&whole), |fields| fields.get("batch"));
                 let calls = list.and_then(|list| serde_json::from_str::<Vec<&RawValue>>(list.get()).ok());
-                calls.ok_or("the body has no list of calls: expected {\"batch\": [{\"type\": \"track\", …}]}")?
+                calls.ok_or(RequestError::NotABatch)?
             }
         };
         if calls.len() > BATCH_CALLS_MAX {
-            return Err(format!("the batch has {} calls: send at most {BATCH_CALLS_MAX}", calls.len()));
+            return Err(RequestError::TooManyCalls { count: calls.len() });
         }
         let mut fields = fields.unwrap_or_default();
         let write_key = write_key(&fields).or_else(|| write_key(&object(calls.first()?)?));
         fields.retain(|name, _| endpoint == Endpoint::Batch && INHERITED.contains(&name.as_str()));
         let bytes = body.len() + calls.len() * fields.values().map(|value| value.get().len()).sum::<usize>();
         if bytes > REQUEST_BYTES_MAX {
-            return Err(format!(
-                "the batch is too large with its `context` copied into each call ({bytes} bytes; the limit is \
-                 {REQUEST_BYTES_MAX})"
-            ));
+            return Err(RequestError::TooLarge { bytes });
         }
         let envelope_weight = fields.values().map(|value| encoded_bytes_min(value.get())).sum();
         if envelope_weight <= OBJECT_BYTES_MAX {
@@ -138,7 +132,7 @@ impl<'b> Request<'b> {
     /// A call without a `messageId` gets one derived from its content, so that a retry is recognised. If it has no
     /// timestamp either, a retry cannot be distinguished from a second occurrence, so the id also includes `nonce`,
     /// which must be unique to the request.
-    pub fn calls(&self, nonce: [u8; 16]) -> impl Iterator<Item = Result<Call, String>> {
+    pub fn calls(&self, nonce: [u8; 16]) -> impl Iterator<Item = Result<Call, CallError>> {
         let mut seen = BTreeMap::<u128, usize>::new();
         self.calls.iter().map(move |text| {
             let mut call = self.call(text.get())?;
@@ -157,19 +151,17 @@ impl<'b> Request<'b> {
         })
     }
 
-    fn call(&self, text: &str) -> Result<Call, String> {
+    fn call(&self, text: &str) -> Result<Call, CallError> {
         if text.len() > CALL_BYTES_MAX {
-            return Err(format!("the call is larger than {CALL_BYTES_MAX} bytes: omit fields that no rule uses"));
+            return Err(CallError::TooLarge);
         }
         if self.envelope_weight + text.len() > OBJECT_BYTES_MAX
             && self.envelope_weight + encoded_bytes_min(text) > OBJECT_BYTES_MAX
         {
-            return Err(format!("together with the batch's `context`, the call has {}", too_many_values()));
+            return Err(CallError::TooManyValues);
         }
-        let read = serde_json::from_str(text).map_err(|error| {
-            format!("the call contains a value that is not valid JSON, such as NaN or a truncated emoji: {error}")
-        });
-        let Value::Object(mut call) = read? else { return Err("the call is not a JSON object".to_owned()) };
+        let read = serde_json::from_str(text).map_err(CallError::InvalidJson);
+        let Value::Object(mut call) = read? else { return Err(CallError::NotAnObject) };
         inherit(&mut call, inherited(&self.envelope)?);
         if let Endpoint::One(kind) = self.endpoint {
             clear(&mut call, "type");
@@ -207,10 +199,10 @@ pub fn as_json(body: &str) -> Cow<'_, str> {
     Cow::Owned(json)
 }
 
-fn inherited(envelope: &Object<'_>) -> Result<Map<String, Value>, String> {
+fn inherited(envelope: &Object<'_>) -> Result<Map<String, Value>, InvalidEnvelope> {
     let fields = envelope.iter().map(|(name, value)| match serde_json::from_str(value.get()) {
         Ok(value) => Ok((name.clone(), value)),
-        Err(error) => Err(format!("cannot parse `{name}`: {error}")),
+        Err(source) => Err(InvalidEnvelope { field: name.clone(), source }),
     });
     fields.collect()
 }

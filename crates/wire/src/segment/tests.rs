@@ -9,7 +9,7 @@ use crate::json;
 
 fn read(object: Value) -> Result<Event, String> {
     match object {
-        Value::Object(fields) => event(fields),
+        Value::Object(fields) => event(fields).map_err(|error| error.to_string()),
         other => panic!("{other}"),
     }
 }
@@ -189,7 +189,7 @@ fn errors_for_invalid_events_suggest_a_fix() {
     check(json!({"userId": "ada", "properties": "total=8"}), "`properties` is \"total=8\": expected an object");
     check(json!({"userId": "ada", "timestamp": 20_260_501}), "`timestamp` is 20260501, which is not a valid Unix time");
     check(json!({"userId": "ada", "timestamp": true}), "`timestamp` is true: expected a timestamp");
-    assert!(calls(json!("ada")).unwrap_err().starts_with("`\"ada\"` is not an event"));
+    assert!(calls(json!("ada")).unwrap_err().to_string().starts_with("`\"ada\"` is not an event"));
 }
 
 #[test]

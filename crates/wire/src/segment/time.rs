@@ -7,6 +7,8 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
+use super::CallError;
+
 /// The timestamps of a call, as RFC 3339 strings if they are valid. An empty string means absent.
 #[derive(Debug, Default)]
 pub(super) struct CallTimes {
@@ -41,17 +43,15 @@ fn corrected(original: &str, sent_at: &str, received_at: &str) -> Option<String>
 }
 
 /// Returns a time as a string. A number is a Unix time in whichever unit puts it between 1973 and 2286.
-pub(super) fn read(name: &str, value: Value) -> Result<String, String> {
+pub(super) fn read(name: &str, value: Value) -> Result<String, CallError> {
     match value {
         Value::String(text) => Ok(text),
         Value::Number(number) => {
             let instant = number.as_f64().and_then(since_1970);
-            let instant = instant.ok_or_else(|| {
-                format!("`{name}` is {number}, which is not a valid Unix time: use the format `2026-05-01T09:00:00Z`")
-            })?;
+            let instant = instant.ok_or_else(|| CallError::NotUnixTime { field: name.to_owned(), number })?;
             Ok(instant.to_string())
         }
-        other => Err(format!("`{name}` is {other}: expected a timestamp such as `2026-05-01T09:00:00Z`")),
+        other => Err(CallError::wrong_type(name, other, "a timestamp such as `2026-05-01T09:00:00Z`")),
     }
 }
 

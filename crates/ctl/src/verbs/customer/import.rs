@@ -285,5 +285,5 @@ fn questions(import: &ContactImport) -> Vec<String> {
 
 fn meaning(text: &str) -> Result<(String, ContactStatus), String> {
     let (value, status) = text.rsplit_once('=').ok_or("expected VALUE=STATUS, such as `left=unsubscribed`")?;
-    Ok((value.to_owned(), status.parse()?))
+    Ok((value.to_owned(), status.parse::<ContactStatus>().map_err(|error| error.to_string())?))
 }

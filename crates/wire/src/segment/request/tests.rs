@@ -7,7 +7,8 @@ use crate::json::as_set;
 
 fn calls(endpoint: &str, body: &str, nonce: u8) -> Result<Vec<Result<Call, String>>, String> {
     let body = as_json(body);
-    Ok(Request::read(&body, Endpoint::named(endpoint).unwrap())?.calls([nonce; 16]).collect())
+    let request = Request::read(&body, Endpoint::named(endpoint).unwrap()).map_err(|error| error.to_string())?;
+    Ok(request.calls([nonce; 16]).map(|call| call.map_err(|error| error.to_string())).collect())
 }
 
 fn ids(body: &Value, nonce: u8) -> Vec<String> {

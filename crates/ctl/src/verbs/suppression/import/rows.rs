@@ -28,7 +28,7 @@ pub(super) struct SuppressionFile<'o> {
 impl<'o> SuppressionFile<'o> {
     pub(super) fn open(stored: InputFile, options: &'o SuppressionImportArgs) -> Result<Self, CliError> {
         let time = ColumnMapping::for_item(&format!("status_time={}", options.time.as_deref().unwrap_or("time")))
-            .map_err(refused)?;
+            .map_err(|error| refused(error.to_string()))?;
         let mut columns = vec![time.clone()];
         columns.extend(
             options.address.iter().filter_map(|column| ColumnMapping::for_item(&format!("email={column}")).ok()),
@@ -61,9 +61,13 @@ impl<'o> SuppressionFile<'o> {
         if causes.is_empty() {
             return Ok(Vec::new());
         }
-        let address = self.file.identifier(row, self.address)?.ok_or("the row has no address")?;
+        let address = self
+            .file
+            .identifier(row, self.address)
+            .map_err(|error| error.to_string())?
+            .ok_or("the row has no address")?;
         let time = match self.time {
-            Some(column) => self.file.time(row, column)?,
+            Some(column) => self.file.time(row, column).map_err(|error| error.to_string())?,
             None => self.file.opt_out_time(row),
         };
         let entry = pb::Suppression {
