@@ -4,6 +4,7 @@ use baton_learning::classifier::LabellingConfig;
 use baton_model::conversation::is_automatic;
 use baton_model::email_reply::{is_reply_subject, strip_quotations};
 use baton_model::event::{Event, MESSAGE_RECEIVED};
+use baton_model::printable::one_line;
 use baton_model::text_id::EventName;
 
 use crate::property_path::PropertyPath;
@@ -39,13 +40,19 @@ impl ClassifierDefinition {
     }
 }
 
+/// A label has a name that a file of examples could not contain.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("invalid label `{}`: expected 1 to 64 bytes without spaces, `,`, `;` or `|`", one_line(name, 80))]
+pub struct InvalidLabel {
+    name: String,
+}
+
 /// Validates the name of a label. It must not contain the characters that separate labels in a file of examples.
-pub fn check_label(name: &str) -> Result<(), String> {
+pub fn check_label(name: &str) -> Result<(), InvalidLabel> {
     if (1..=64).contains(&name.len())
         && !name.contains(|one: char| one.is_whitespace() || one.is_control() || ",;|".contains(one))
     {
         return Ok(());
     }
-    let name = baton_model::printable::one_line(name, 80);
-    Err(format!("invalid label `{name}`: expected 1 to 64 bytes without spaces, `,`, `;` or `|`"))
+    Err(InvalidLabel { name: name.to_owned() })
 }

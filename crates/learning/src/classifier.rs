@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 
 pub use self::features::words;
 use self::features::{FeatureVocabulary, occurrences};
-pub use self::training::{ABSTAIN_MAX, EXAMPLES_MIN, TrainingExample, is_clearly_better, review_reason, train};
+pub use self::training::{
+    ABSTAIN_MAX, EXAMPLES_MIN, TooFewExamples, TrainingExample, is_clearly_better, review_reason, train,
+};
 
 /// The most words that are named as the reason for a label.
 const REASONS_MAX: usize = 3;

@@ -251,7 +251,7 @@ impl RecipeCompiler<'_> {
         let path = DocumentPath::root().field(field);
         let mut header = |(name, value): (&String, &Value)| {
             let path = path.field("headers").field(name);
-            let lower = self.ok_or_report(&path, baton_source::header_name(name))?;
+            let lower = self.ok_or_report(&path, baton_source::header_name(name).map_err(|error| error.to_string()))?;
             Some((lower, self.shape(value, &path, names)?))
         };
         let headers = headers.iter().filter_map(&mut header).collect();

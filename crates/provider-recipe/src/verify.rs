@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::value::Value;
-use baton_source::{SignatureScheme, SignedRequest, media_type, read_body};
+use baton_source::{InvalidBody, SignatureScheme, SignedRequest, media_type, read_body};
 use jiff::Timestamp;
 use ring::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
 use ring::{digest, hmac};
@@ -84,8 +84,10 @@ impl VerificationMethod {
             "sendgrid" => Self::Sendgrid,
             "mailgun" => Self::Mailgun,
             "vonage" => Self::Vonage,
-            "meta" => Self::Meta(SignatureScheme::from_name(name)?),
-            "svix" | "standard_webhooks" => Self::Signature(SignatureScheme::from_name(name)?),
+            "meta" => Self::Meta(SignatureScheme::from_name(name).map_err(|error| error.to_string())?),
+            "svix" | "standard_webhooks" => {
+                Self::Signature(SignatureScheme::from_name(name).map_err(|error| error.to_string())?)
+            }
             "password" | "bearer" => Self::Password,
             "callback" => Self::Callback,
             _ => {
@@ -193,7 +195,7 @@ impl ProviderWebhook<'_> {
     }
 
     /// Parses the body as JSON or as a form, and falls back to the query parameters.
-    pub(crate) fn body(&self) -> Result<Value, String> {
+    pub(crate) fn body(&self) -> Result<Value, InvalidBody> {
         if self.signed.body.is_empty() {
             return read_body(self.query().as_bytes(), "application/x-www-form-urlencoded");
         }

@@ -153,7 +153,7 @@ impl Recipe {
 
 impl WebhookMapping {
     fn parse(&self, webhook: &ProviderWebhook<'_>, trust: WebhookTrust) -> Result<WebhookReport, VerificationError> {
-        let body = webhook.body().map_err(VerificationError::Malformed)?;
+        let body = webhook.body().map_err(|error| VerificationError::Malformed(error.to_string()))?;
         let headers = webhook.signed.headers.iter().map(|(name, text)| (name.clone(), Value::from(text.as_str())));
         let headers = Value::Map(headers.collect());
         let reference = webhook.reference.map_or(Value::Null, Value::from);

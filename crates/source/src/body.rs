@@ -15,6 +15,11 @@ pub(crate) struct ParsedBody {
     pub value: Value,
 }
 
+/// A body is neither a form nor JSON.
+#[derive(Debug, thiserror::Error)]
+#[error("the body is not valid UTF-8 JSON: {0}")]
+pub struct InvalidBody(#[from] serde_json::Error);
+
 /// The media type of a `Content-Type`, in lower case.
 pub fn media_type(content_type: Option<&String>) -> String {
     content_type.and_then(|text| text.split(';').next()).unwrap_or_default().trim().to_ascii_lowercase()
@@ -22,7 +27,7 @@ pub fn media_type(content_type: Option<&String>) -> String {
 
 /// Parses JSON, a sequence of JSON values as a list, or a form as an object of strings. An empty body, such as a Kafka
 /// tombstone, is null.
-pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
+pub fn read(body: &[u8], media_type: &str) -> Result<Value, InvalidBody> {
     let body = without_mark(body);
     let body = if body.first() == Some(&0) { body.get(SCHEMA_PREFIX_BYTES..).unwrap_or(body) } else { body };
     // By default, curl labels every body as a form.
@@ -30,7 +35,7 @@ pub fn read(body: &[u8], media_type: &str) -> Result<Value, String> {
     if media_type == "application/x-www-form-urlencoded" && !looks_like_json {
         return Ok(Value::Map(form(body)));
     }
-    let mut values = read_json(body).map_err(|error| format!("the body is not valid UTF-8 JSON: {error}"))?;
+    let mut values = read_json(body)?;
     Ok(if values.len() > 1 { Value::List(values) } else { values.pop().unwrap_or_default() })
 }
 

@@ -30,7 +30,7 @@ pub(crate) fn read(payload: &SourcePayload) -> Result<CloudEvents, String> {
         return Err(format!("unsupported content type `{media_type}`: send `{STRUCTURED}+json`"));
     }
     // NATS messages have no content type.
-    match body::read(&payload.body, "")? {
+    match body::read(&payload.body, "").map_err(|error| error.to_string())? {
         Value::List(events) => Ok(CloudEvents::Batch(events)),
         event => structured(event).map(CloudEvents::One),
     }
@@ -76,7 +76,7 @@ fn add_data(fields: &mut Fields, bytes: &[u8]) -> Result<(), String> {
     let (name, value) = match (json, str::from_utf8(bytes)) {
         _ if bytes.is_empty() => return Ok(()),
         (Some(Ok(value)), _) => ("data", value),
-        (Some(Err(error)), _) if is_json => return Err(error),
+        (Some(Err(error)), _) if is_json => return Err(error.to_string()),
         (_, Ok(text)) => ("data", Value::from(text)),
         (_, Err(_)) => ("data_base64", Value::String(BASE64_STANDARD.encode(bytes))),
     };

@@ -146,7 +146,7 @@ impl CompileContext {
             self.check_name("webhook.secret", secret, "-_");
         }
         let scheme = match verify {
-            StringOrMap::Text(name) => SignatureScheme::from_name(name).map_err(|message| ("", message)),
+            StringOrMap::Text(name) => SignatureScheme::from_name(name).map_err(|error| ("", error.to_string())),
             StringOrMap::Map(document) => SignatureScheme::from_document(document),
         };
         let path = |field: &str| format!("webhook.verify.{field}").trim_end_matches('.').to_owned();

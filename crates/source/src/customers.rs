@@ -53,16 +53,46 @@ impl FromIterator<(LookupAddress, Vec<CustomerId>)> for CustomerResolver {
     }
 }
 
+/// Why the addresses of a draft do not identify one customer.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum UnresolvedCustomer {
+    /// No customer has any of them.
+    #[error(
+        "{origin}.customer: no customer has {}",
+        addresses.iter().map(describe_address).collect::<Vec<_>>().join(" or ")
+    )]
+    NoHolder {
+        /// The mapping that made the draft.
+        origin: String,
+        /// The draft's addresses.
+        addresses: Vec<LookupAddress>,
+    },
+    /// Several customers have the first known one.
+    #[error(
+        "{origin}.customer: several customers have {}, including `{}`",
+        describe_address(address),
+        examples.iter().map(CustomerId::as_str).collect::<Vec<_>>().join("`, `")
+    )]
+    SeveralHolders {
+        /// The mapping that made the draft.
+        origin: String,
+        /// The shared address.
+        address: LookupAddress,
+        /// Some of the customers.
+        examples: Vec<CustomerId>,
+    },
+}
+
 impl CustomerResolver {
     /// Returns the customer of a draft, or the reason for setting the draft aside. Later lookups choose among several
     /// holders of an address.
-    pub fn resolve(&self, draft: &DraftEvent) -> Result<CustomerId, String> {
+    pub fn resolve(&self, draft: &DraftEvent) -> Result<CustomerId, UnresolvedCustomer> {
         let Some((address, holders)) = self.first_known_address(draft) else {
             if let Some(CustomerLookup::Id(id)) = draft.lookups.last() {
                 return Ok(id.clone());
             }
-            let addresses = draft.addresses().map(describe_address).collect::<Vec<_>>().join(" or ");
-            return Err(format!("{}.customer: no customer has {addresses}", draft.origin));
+            let addresses = draft.addresses().cloned().collect();
+            return Err(UnresolvedCustomer::NoHolder { origin: draft.origin.to_string(), addresses });
         };
         let mut holders: Vec<&CustomerId> = holders.iter().collect();
         for lookup in &draft.lookups {
@@ -73,12 +103,8 @@ impl CustomerResolver {
         if let [one] = holders[..] {
             return Ok(one.clone());
         }
-        let names = holders.iter().take(LISTED_CUSTOMERS_MAX).map(|id| id.as_str()).collect::<Vec<_>>().join("`, `");
-        Err(format!(
-            "{}.customer: several customers have {}, including `{names}`",
-            draft.origin,
-            describe_address(address)
-        ))
+        let examples = holders.into_iter().take(LISTED_CUSTOMERS_MAX).cloned().collect();
+        Err(UnresolvedCustomer::SeveralHolders { origin: draft.origin.to_string(), address: address.clone(), examples })
     }
 
     /// Returns all holders if the draft is an opt-out for a shared address. It applies to all of them, because any of

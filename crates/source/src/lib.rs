@@ -28,13 +28,15 @@ mod opt_outs;
 mod signature;
 mod source;
 
-pub use body::{media_type, read as read_body};
-pub use customers::{CustomerLookup, CustomerResolver};
+pub use body::{InvalidBody, media_type, read as read_body};
+pub use customers::{CustomerLookup, CustomerResolver, UnresolvedCustomer};
 pub use document::{SchemeDocument, SourceDocument};
 pub use event_mapping::{DraftEvent, OmittedField, parse_timestamp};
 pub use mapping::{ItemPosition, MappedPayload, PayloadError, UnmappedItem};
 pub use opt_outs::renew_opt_outs;
-pub use signature::{Ed25519Document, SignatureError, SignatureScheme, SignedRequest, header_name};
+pub use signature::{
+    Ed25519Document, InvalidHeaderName, SignatureError, SignatureScheme, SignedRequest, UnknownScheme, header_name,
+};
 pub use source::{BrokerKind, BrokerTopic, Source, SourceOrigin, StartPosition, WebhookSignature};
 
 #[cfg(test)]

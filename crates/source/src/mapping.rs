@@ -112,7 +112,8 @@ impl Source {
     /// Parses the payload's body, or each body of a batch.
     fn bodies(&self, payload: &SourcePayload) -> Result<impl Iterator<Item = IndexedBody>, String> {
         let (one, batch) = if self.format == BodyFormat::Json {
-            let value = body::read(&payload.body, &body::media_type(payload.headers.get("content-type")))?;
+            let value = body::read(&payload.body, &body::media_type(payload.headers.get("content-type")))
+                .map_err(|error| error.to_string())?;
             (Some(ParsedBody { name: payload.name.clone(), value }), Vec::new())
         } else {
             match cloud_event::read(payload)? {

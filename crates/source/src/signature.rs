@@ -15,7 +15,7 @@ use ring::{digest, hmac};
 use crate::document::SchemeDocument;
 use crate::event_mapping::parse_timestamp;
 use signed_content::SignedPart;
-pub use signed_content::header_name;
+pub use signed_content::{InvalidHeaderName, header_name};
 
 /// The difference between a signed timestamp and our clock that Stripe and Standard Webhooks allow.
 pub(crate) const TOLERANCE: SignedDuration = SignedDuration::from_mins(5);
@@ -131,9 +131,21 @@ pub enum SignatureError {
     },
 }
 
+/// No built-in signature scheme has a name.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "unknown signature scheme `{name}`: expected one of `{}`, or a custom scheme such as \
+     `{{hmac: sha256, header: ...}}`",
+    known.join("`, `")
+)]
+pub struct UnknownScheme {
+    name: String,
+    known: Vec<&'static str>,
+}
+
 impl SignatureScheme {
     /// Returns a built-in scheme, such as `stripe`.
-    pub fn from_name(name: &str) -> Result<Self, String> {
+    pub fn from_name(name: &str) -> Result<Self, UnknownScheme> {
         use HashFunction::{Sha1, Sha256};
         use SignatureEncoding::{Base64, Hex};
         #[rustfmt::skip]
@@ -150,15 +162,11 @@ impl SignatureScheme {
         let Some((name, hash, over, header, prefix, encoding, timestamp)) =
             KNOWN.into_iter().find(|known| known.0 == plain)
         else {
-            let names = KNOWN.map(|known| known.0).join("`, `");
-            return Err(format!(
-                "unknown signature scheme `{name}`: expected one of `{names}`, or a custom scheme such as \
-                 `{{hmac: sha256, header: ...}}`"
-            ));
+            return Err(UnknownScheme { name: name.to_owned(), known: KNOWN.map(|known| known.0).into() });
         };
         Ok(Self {
             hash: Some(hash),
-            signed_parts: signed_content::parse(over)?,
+            signed_parts: signed_content::parse(over).expect("the built-in schemes are valid"),
             header: header.to_owned(),
             prefix: prefix.to_owned(),
             encoding,
@@ -187,7 +195,7 @@ impl SignatureScheme {
         Ok(Self {
             hash: Some(*hmac),
             signed_parts: over,
-            header: header_name(header).map_err(|message| ("header", message))?,
+            header: header_name(header).map_err(|error| ("header", error.to_string()))?,
             prefix: prefix.clone(),
             encoding: *encoding,
             timestamp: timestamp.as_deref().map(header_name).transpose().map_err(|message| ("timestamp", message))?,

@@ -132,7 +132,11 @@ impl CompiledPart {
             MessagePart::Cc(_) | MessagePart::Bcc(_) => Ok(copies(&one_line(&text)).join("\n")),
             MessagePart::From | MessagePart::ReplyTo => {
                 let line = one_line(&text);
-                if line.is_empty() || has_holes { Ok(line) } else { mailbox(&line).map_err(RenderPartError::Other) }
+                if line.is_empty() || has_holes {
+                    Ok(line)
+                } else {
+                    mailbox(&line).map_err(|error| RenderPartError::Other(error.to_string()))
+                }
             }
             MessagePart::Text => Ok(text),
             MessagePart::Html => {
@@ -174,7 +178,7 @@ fn check_mailbox(body: &LiquidBody) -> Result<(), LiquidError> {
     if line.matches('<').count() > 1 {
         return Err(LiquidError::new(0, "expected one address, found several"));
     }
-    if is_whole { mailbox(&line).map(drop).map_err(|reason| LiquidError::new(0, reason)) } else { Ok(()) }
+    if is_whole { mailbox(&line).map(drop).map_err(|error| LiquidError::new(0, error.to_string())) } else { Ok(()) }
 }
 
 /// Converts the internal marks for trusted HTML in an error back to the characters that the author wrote.

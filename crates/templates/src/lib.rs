@@ -48,6 +48,6 @@ mod unlocalised;
 mod utm;
 mod value;
 
-pub use mailbox::mailbox;
+pub use mailbox::{InvalidMailbox, mailbox};
 pub use set::{TemplateCompileError, TemplateSet, TemplateSource};
 pub use tracking::add_tracking;

@@ -6,17 +6,20 @@ const ATOM_SYMBOLS: &str = "!#$%&'*+-/=?^_`{|}~";
 /// The maximum sizes of the local part (RFC 5321 §4.5.3.1.1) and of a domain label (RFC 1035 §2.3.4).
 const NAME_BYTES_MAX: [usize; 2] = [64, 63];
 
+/// A line has no valid email address.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("invalid email address `{line}`: expected `Name <user@host>` or `user@host`")]
+pub struct InvalidMailbox {
+    line: String,
+}
+
 /// Formats a line as a mailbox for an email header. Only the last `<…>` is the address. Everything before it is the
 /// display name, which is quoted if it has special characters, such as the comma in `Lovelace, Ada`.
-///
-/// # Errors
-///
-/// Returns a message for the author if the line is not a valid mailbox.
-pub fn mailbox(line: &str) -> Result<String, String> {
+pub fn mailbox(line: &str) -> Result<String, InvalidMailbox> {
     let in_brackets = line.strip_suffix('>').and_then(|line| line.rsplit_once('<'));
     let (name, address) = in_brackets.map_or(("", line), |(name, address)| (name.trim(), address.trim()));
     if !is_address(address) {
-        return Err(format!("invalid email address `{line}`: expected `Name <user@host>` or `user@host`"));
+        return Err(InvalidMailbox { line: line.to_owned() });
     }
     let name = unquoted(name);
     let is_plain = name.chars().all(|c| c == ' ' || is_atom_char(c));

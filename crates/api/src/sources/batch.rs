@@ -152,7 +152,7 @@ impl SourceBatch {
                     "{}.customer: the address did not match exactly one customer when the record was first read",
                     draft.origin
                 )),
-                None => customers.resolve(&draft),
+                None => customers.resolve(&draft).map_err(|error| error.to_string()),
             };
             if draft.addresses().next().is_some() {
                 resolved.insert(key, whose.as_ref().ok().cloned());

@@ -116,8 +116,8 @@ fn classifier(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) ->
     for (name, label) in &body.labels {
         let path = root.field("labels").field(name);
         let all: Vec<_> = label.words.iter().map(|it| words(it)).collect();
-        if let Err(message) = check_label(name) {
-            reporter.add(&path, message);
+        if let Err(error) = check_label(name) {
+            reporter.add(&path, error.to_string());
         }
         if let Some(empty) = all.iter().position(Vec::is_empty) {
             reporter.add(

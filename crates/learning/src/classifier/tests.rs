@@ -71,7 +71,7 @@ fn a_classifier_that_abstains_refuses_other_subjects() {
 #[test]
 fn a_label_with_too_few_examples_is_named() {
     let repeated = vec![examples()[0].clone(); 9].into_iter().chain(examples().split_off(10));
-    assert!(train(repeated.collect(), &labelling(false)).unwrap_err().ends_with("`refund` has 1 and 20"));
+    assert!(train(repeated.collect(), &labelling(false)).unwrap_err().to_string().ends_with("`refund` has 1 and 20"));
 }
 
 /// 500 texts of random words. `label` gets the number of each, and may add to the text.

@@ -45,12 +45,32 @@ pub struct TrainingExample {
 /// An example and its words.
 type TokenisedExample<'e> = (&'e TrainingExample, &'e [String]);
 
-/// Trains a classifier, and returns it with its quality, the overall result first. The error describes which examples
-/// are missing.
+/// Which examples are missing for a classifier.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum TooFewExamples {
+    /// There is nothing to learn.
+    #[error("no example has a label")]
+    NoLabels,
+    /// A label is too rare or too common.
+    #[error(
+        "each label needs {EXAMPLES_MIN} different examples with it and as many without it, but `{label}` has \
+         {with} and {without}"
+    )]
+    ForLabel {
+        /// Its name.
+        label: String,
+        /// The number of examples that have it.
+        with: u64,
+        /// The number of the others.
+        without: u64,
+    },
+}
+
+/// Trains a classifier, and returns it with its quality, the overall result first.
 pub fn train(
     mut examples: Vec<TrainingExample>,
     labelling: &LabellingConfig,
-) -> Result<(LinearClassifier, Vec<FitQuality>), String> {
+) -> Result<(LinearClassifier, Vec<FitQuality>), TooFewExamples> {
     // This order gives each label its share of the test examples. A repeated example would be tested on itself.
     examples.sort_by_cached_key(|example| (example.labels.clone(), xxh3_64(example.text.as_bytes())));
     examples.dedup();
@@ -97,7 +117,7 @@ pub fn is_clearly_better(quality: &FitQuality, other: f64) -> bool {
 }
 
 /// The number of examples of each label, if they are enough.
-fn counts(examples: &[TrainingExample]) -> Result<BTreeMap<&str, u64>, String> {
+fn counts(examples: &[TrainingExample]) -> Result<BTreeMap<&str, u64>, TooFewExamples> {
     let mut counts = BTreeMap::new();
     for label in examples.iter().flat_map(|example| &example.labels) {
         *counts.entry(label.as_str()).or_default() += 1;
@@ -105,12 +125,10 @@ fn counts(examples: &[TrainingExample]) -> Result<BTreeMap<&str, u64>, String> {
     for (label, count) in &counts {
         let others = examples.len() as u64 - count;
         if others.min(*count) < EXAMPLES_MIN {
-            return Err(format!(
-                "each label needs {EXAMPLES_MIN} different examples with it and as many without it, but `{label}` has {count} and {others}"
-            ));
+            return Err(TooFewExamples::ForLabel { label: (*label).to_owned(), with: *count, without: others });
         }
     }
-    if counts.is_empty() { Err("no example has a label".to_owned()) } else { Ok(counts) }
+    if counts.is_empty() { Err(TooFewExamples::NoLabels) } else { Ok(counts) }
 }
 
 /// A classifier whose thresholds are still to be chosen.

@@ -48,7 +48,9 @@ impl ModelService {
                     fit.embedding_model = Some(examples.model.name.clone());
                     (FitTable::Embeddings { examples, fallback: words.ok().map(|(words, _)| words) }, quality)
                 }
-                (words, None) => return FitOutcome::TooLittleData(words.err().unwrap_or_default()),
+                (words, None) => {
+                    return FitOutcome::TooLittleData(words.err().map(|error| error.to_string()).unwrap_or_default());
+                }
             };
             FitOutcome::WithTable { fit, table: table.encode() }
         };
@@ -139,7 +141,7 @@ fn parse_examples(
             ));
         }
         for label in &labels {
-            check_label(label).map_err(bad)?;
+            check_label(label).map_err(|error| bad(error.to_string()))?;
             if !labelling.phrases.is_empty() && !labelling.phrases.contains_key(label) {
                 return Err(bad(format!("the classifier has no label `{label}`: correct it, or add it to `labels`")));
             }

@@ -22,7 +22,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<SignedPart>, String> {
             opened.split_once('}').ok_or_else(|| format!("unclosed `{{`: expected {PLACEHOLDERS}"))?;
         pieces.push(SignedPart::Text(before.to_owned()));
         pieces.push(match (placeholder.trim(), placeholder.trim().strip_prefix("headers.")) {
-            (_, Some(name)) => SignedPart::Header(header_name(name)?),
+            (_, Some(name)) => SignedPart::Header(header_name(name).map_err(|error| error.to_string())?),
             ("body", _) => SignedPart::Body,
             ("timestamp", _) => SignedPart::Timestamp,
             ("url", _) => SignedPart::Url,
@@ -39,12 +39,15 @@ pub(super) fn parse(text: &str) -> Result<Vec<SignedPart>, String> {
     Ok(pieces)
 }
 
+/// A text cannot be the name of an HTTP header.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("invalid header name `{name}`: expected a name such as `X-Signature`")]
+pub struct InvalidHeaderName {
+    name: String,
+}
+
 /// Validates a header name, and converts it to lower case.
-pub fn header_name(name: &str) -> Result<String, String> {
+pub fn header_name(name: &str) -> Result<String, InvalidHeaderName> {
     let is_one = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
-    if is_one {
-        Ok(name.to_ascii_lowercase())
-    } else {
-        Err(format!("invalid header name `{name}`: expected a name such as `X-Signature`"))
-    }
+    if is_one { Ok(name.to_ascii_lowercase()) } else { Err(InvalidHeaderName { name: name.to_owned() }) }
 }

@@ -32,7 +32,7 @@ fn first_successful_lookup_decides() {
         (json!({"email": "new@example.org"}), Err("events[0].customer: no customer has the email `new@example.org`")),
         (json!({"email": "home@example.org", "otherwise": "o"}), Err(several)),
     ] {
-        let found = index().resolve(&draft(&body));
+        let found = index().resolve(&draft(&body)).map_err(|error| error.to_string());
         assert_eq!(found.as_ref().map(CustomerId::as_str).map_err(String::as_str), whose, "{body}");
     }
 }
