@@ -26,7 +26,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::feed::customers::{CustomerFeedEntry, FeedSubject};
-use baton_storage::records::{self, CustomerRows};
+use baton_storage::records::{self, CustomerRows, ReadRowError};
 use baton_telemetry::trace::Trace;
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
@@ -77,7 +77,7 @@ enum State {
 type DelayedCommand = LocalBoxFuture<'static, DecideCommand>;
 
 /// The result of reading a customer from storage. `Ok(None)` means that the customer does not exist yet.
-pub(crate) type LoadResult = Result<Option<Box<Customer>>, String>;
+pub(crate) type LoadResult = Result<Option<Box<Customer>>, ReadRowError>;
 
 /// A command for the customer to decide.
 #[derive(Message)]
@@ -229,7 +229,7 @@ impl ActiveCustomer {
                 self.memory.set(customer.memory());
                 State::Ready(customer)
             }
-            Ok(Err(reason)) => self.fault("the records of a customer could not be read", &reason),
+            Ok(Err(error)) => self.fault("the records of a customer could not be read", &error.to_string()),
             // The shard has stopped deciding, or has logged that it cannot read.
             Err(_) => State::Faulted,
         };

@@ -25,6 +25,7 @@ use tokio::time::timeout;
 
 use crate::config::ActorsConfig;
 use crate::ports::ShardPorts;
+use crate::shard::ShardReadError;
 use crate::shard::in_flight::CommandOutcome;
 use crate::shard::leadership_transfer::PrepareTransfer;
 use crate::shard::{
@@ -163,7 +164,7 @@ impl ShardHandle {
 
     /// Removes the ids of erased customers from the statistics, which keep a few ids as examples. Call it again until
     /// it returns `true`.
-    pub async fn forget_examples(&self) -> Result<bool, String> {
+    pub async fn forget_examples(&self) -> Result<bool, ShardReadError> {
         let (done, forgotten) = oneshot::channel();
         // If the shard is busy, `done` is dropped.
         let _ = self.submit(ForgetExamples { done });

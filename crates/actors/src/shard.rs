@@ -400,7 +400,18 @@ impl Handler<StopShard> for ShardActor {
     }
 }
 
-/// Merges the two errors of a read, the replica's and a row's, into one message.
-fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReplicaReadError>) -> Result<T, String> {
-    read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+/// Why a shard could not read its rows.
+#[derive(Debug, thiserror::Error)]
+pub enum ShardReadError {
+    /// The replica cannot be read at all.
+    #[error(transparent)]
+    Replica(#[from] ReplicaReadError),
+    /// A row cannot be read.
+    #[error(transparent)]
+    Row(#[from] ReadRowError),
+}
+
+/// Merges the two errors of a read, the replica's and a row's.
+fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReplicaReadError>) -> Result<T, ShardReadError> {
+    Ok(read??)
 }

@@ -44,7 +44,8 @@ pub struct InternalClient {
     pub(crate) inboxes: InboxService,
     pub(crate) events: EventRouter,
     pub(crate) observer: Arc<dyn RpcObserver>,
-    pub(crate) addresses: LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, String>>,
+    pub(crate) addresses:
+        LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, InternalCallError>>,
     pub(crate) provider_ids: LookupBatcher<(String, String), messages::ProviderIdMatches>,
 }
 
@@ -117,8 +118,8 @@ impl InternalClient {
     }
 
     /// Returns the customers who have each address, across the cluster and in the order of `addresses`. The result
-    /// reflects every event that was acknowledged before the call. An error explains why the lookup is unavailable.
-    pub fn find(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<AddressHolders>, String>> {
+    /// reflects every event that was acknowledged before the call.
+    pub fn find(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<AddressHolders>, InternalCallError>> {
         let fetch = move |all: Vec<LookupAddress>| async move {
             Ok(all.clone().into_iter().zip(self.customers.find_all(all).await?).collect())
         };
@@ -127,7 +128,7 @@ impl InternalClient {
                 return Ok(Vec::new());
             }
             let found = self.addresses.get(addresses.clone(), fetch).await;
-            let found = (*found).as_ref()?;
+            let found = (*found).as_ref().map_err(Clone::clone)?;
             Ok(addresses.iter().map(|address| found.get(address).cloned().unwrap_or_default()).collect())
         };
         find.boxed()

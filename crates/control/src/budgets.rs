@@ -23,6 +23,7 @@ use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::draw_error::DrawError;
 use crate::suppression::writing::LeaderLocation;
 use crate::system::SystemGroup;
 
@@ -81,7 +82,7 @@ impl NodeBudgets {
                     tracing::warn!(
                         journey = %account.journey,
                         amount = %left,
-                        error,
+                        %error,
                         "a part of a budget may stay unspent"
                     );
                 }
@@ -93,12 +94,11 @@ impl NodeBudgets {
         }
     }
 
-    /// Credits the returned money and grants a new portion. Fails with a human-readable message, for example if this
-    /// node does not lead the system group.
-    pub async fn grant(&self, draw: BudgetDraw) -> Result<BudgetGrant, String> {
+    /// Credits the returned money and grants a new portion.
+    pub async fn grant(&self, draw: BudgetDraw) -> Result<BudgetGrant, DrawError> {
         let BudgetDraw { journey, period, limit, cost, messages, returned, node } = draw;
-        let account = BudgetAccount { journey: journey.parse().map_err(|error| format!("{error}"))?, period };
-        let mut writer = self.system.writer().await.map_err(|error| error.to_string())?;
+        let account = BudgetAccount { journey: journey.parse()?, period };
+        let mut writer = self.system.writer().await?;
         let account_copy = account.clone();
         let read = self.system.read(move |records| {
             let before = drawn_amount(records, &account_copy)?.minus(Money(returned));
@@ -107,9 +107,9 @@ impl NodeBudgets {
             let drawn = (account_copy.period.as_str(), before.plus(Money(amount)));
             Ok((amount, drawn_write(records, &account_copy.journey, [drawn])?))
         });
-        let (amount, row) = read.await.map_err(|error| error.to_string())?;
+        let (amount, row) = read.await?;
         if amount > 0 || returned > 0 {
-            writer.write(vec![row], writer.version()).await.map_err(|error| error.to_string())?;
+            writer.write(vec![row], writer.version()).await?;
         }
         let mut holders = self.holders.lock().unwrap_or_else(PoisonError::into_inner);
         holders.retain(|holder, since| since.elapsed() < RETURN_WAIT_MAX && (&holder.0, holder.1) != (&account, node));
@@ -134,7 +134,7 @@ impl NodeBudgets {
             let messages = portion.messages;
             let Money(returned) = std::mem::take(&mut portion.left);
             let draw = BudgetDraw { limit, cost, messages, returned, ..self.request(&charge.account) };
-            match self.draw(draw).await.map_err(BudgetError::Unavailable)? {
+            match self.draw(draw).await.map_err(|error| BudgetError::Unavailable(error.to_string()))? {
                 BudgetGrant { amount: 0, others_hold: true } if Instant::now() < deadline => {
                     sleep(DRAW_RETRY_DELAY).await;
                 }
@@ -156,17 +156,15 @@ impl NodeBudgets {
         }
     }
 
-    async fn draw(&self, draw: BudgetDraw) -> Result<BudgetGrant, String> {
+    async fn draw(&self, draw: BudgetDraw) -> Result<BudgetGrant, DrawError> {
         let response = async {
             match LeaderLocation::for_group(self.system.group()) {
                 LeaderLocation::Local => self.grant(draw).await,
-                LeaderLocation::Remote(address) => draw_budget(&self.peers, &address, draw).await,
-                LeaderLocation::Unknown => Err("the system group has no leader".to_owned()),
+                LeaderLocation::Remote(address) => Ok(draw_budget(&self.peers, &address, draw).await?),
+                LeaderLocation::Unknown => Err(DrawError::NoLeader),
             }
         };
-        timeout(DRAW_TIMEOUT, response)
-            .await
-            .unwrap_or_else(|_| Err("the leader of the system group is not responding".to_owned()))
+        timeout(DRAW_TIMEOUT, response).await.unwrap_or(Err(DrawError::TimedOut))
     }
 }
 

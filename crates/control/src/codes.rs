@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::PoolId;
-use baton_ports::codes::Codes;
+use baton_ports::codes::{CodeError, Codes};
 use baton_rpc::peer::PeerChannels;
 use baton_rpc::peer::codes::draw_codes;
 use baton_storage::records::codes;
@@ -22,6 +22,7 @@ use futures::future::BoxFuture;
 use tokio::sync::{Mutex, oneshot};
 use tokio::time::timeout;
 
+use crate::draw_error::DrawError;
 use crate::suppression::writing::LeaderLocation;
 use crate::system::SystemGroup;
 
@@ -31,7 +32,7 @@ const DRAW_TIMEOUT: Duration = Duration::from_secs(5);
 const BLOCK_MAX: usize = 1_000;
 
 /// A claim, and where its result goes.
-type WaitingClaim = (CodeClaim, oneshot::Sender<Result<String, String>>);
+type WaitingClaim = (CodeClaim, oneshot::Sender<Result<String, CodeError>>);
 
 /// Draws the codes for this node's shards.
 pub struct NodeCodes {
@@ -60,23 +61,22 @@ impl NodeCodes {
         let response = async {
             match LeaderLocation::for_group(self.system.group()) {
                 LeaderLocation::Local => grant(&self.system, draw).await,
-                LeaderLocation::Remote(address) => draw_codes(&self.peers, &address, draw).await,
-                LeaderLocation::Unknown => Err("the system group has no leader".to_owned()),
+                LeaderLocation::Remote(address) => Ok(draw_codes(&self.peers, &address, draw).await?),
+                LeaderLocation::Unknown => Err(DrawError::NoLeader),
             }
         };
-        let block = timeout(DRAW_TIMEOUT, response)
-            .await
-            .unwrap_or_else(|_| Err("the leader of the system group is not responding".to_owned()));
+        let block = timeout(DRAW_TIMEOUT, response).await.unwrap_or(Err(DrawError::TimedOut));
+        let block = block.map_err(|error| CodeError::Draw(Arc::new(error)));
         for (index, result) in results.into_iter().enumerate() {
             let code = block.as_ref().map(|block| block.codes.get(index).cloned().unwrap_or_default());
             // An attempt that has ended meanwhile gets the same code at its next try.
-            let _ = result.send(code.map_err(String::clone));
+            let _ = result.send(code.map_err(CodeError::clone));
         }
     }
 }
 
 impl Codes for NodeCodes {
-    fn take(&self, pool: PoolId, enrolment: EnrolmentId) -> BoxFuture<'_, Result<Option<String>, String>> {
+    fn take(&self, pool: PoolId, enrolment: EnrolmentId) -> BoxFuture<'_, Result<Option<String>, CodeError>> {
         let take = async move {
             let (sender, mut result) = oneshot::channel();
             let claim = CodeClaim { pool: pool.to_string(), enrolment: enrolment.to_string() };
@@ -85,7 +85,7 @@ impl Codes for NodeCodes {
                 tokio::select! {
                     biased;
                     code = &mut result => {
-                        let code = code.map_err(|_| "the request was interrupted".to_owned())??;
+                        let code = code.map_err(|_| CodeError::Interrupted)??;
                         return Ok(Some(code).filter(|code| !code.is_empty()));
                     }
                     _turn = self.drawing.lock() => self.draw_block().await,
@@ -96,15 +96,15 @@ impl Codes for NodeCodes {
     }
 }
 
-/// Grants a block. Fails with a human-readable message, for example if this node does not lead the system group.
-pub async fn grant(system: &SystemGroup, draw: CodeDraw) -> Result<CodeGrant, String> {
+/// Grants a block.
+pub async fn grant(system: &SystemGroup, draw: CodeDraw) -> Result<CodeGrant, DrawError> {
     let parse = |claim: &CodeClaim| Some((claim.pool.parse().ok()?, claim.enrolment.parse().ok()?));
-    let claims: Vec<_> = draw.claims.iter().map(parse).collect::<Option<_>>().ok_or("a claim has an invalid id")?;
-    let mut writer = system.writer().await.map_err(|error| error.to_string())?;
+    let claims: Vec<_> = draw.claims.iter().map(parse).collect::<Option<_>>().ok_or(DrawError::Claim)?;
+    let mut writer = system.writer().await?;
     let given = system.read(move |records| codes::give(records, &claims));
-    let (codes, writes) = given.await.map_err(|error| error.to_string())?;
+    let (codes, writes) = given.await?;
     if !writes.is_empty() {
-        writer.write(writes, writer.version()).await.map_err(|error| error.to_string())?;
+        writer.write(writes, writer.version()).await?;
     }
     Ok(CodeGrant { codes: codes.into_iter().map(Option::unwrap_or_default).collect() })
 }

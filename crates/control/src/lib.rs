@@ -14,6 +14,7 @@ pub mod clock;
 pub mod codes;
 pub mod controller;
 pub mod definitions;
+pub mod draw_error;
 pub mod load;
 pub mod membership;
 pub mod peer_watch;

@@ -100,8 +100,7 @@ pub(crate) async fn holders(
     if spellings.is_empty() {
         return Ok(Vec::new());
     }
-    let found =
-        retry(async || calls.find(spellings.clone()).await.map_err(|reason| InternalCallError { reason })).await?;
+    let found = retry(|| calls.find(spellings.clone())).await?;
     let exact = LookupAddress::new(AddressKind::Phone, &address.text);
     let national = destination::national_digits(address);
     let mut holders = Vec::new();

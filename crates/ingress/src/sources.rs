@@ -81,7 +81,7 @@ impl SourceRuntime {
             self.activity
                 .with(&batch.source.id, |activity| activity.latency = self.customers.clock.machine_now().since(began));
         }
-        batch.apply_results(outcomes, &self.warnings)
+        batch.apply_results(outcomes, &self.warnings).map_err(|error| error.to_string())
     }
 
     /// Runs work that may take half a second off the async threads.

@@ -13,7 +13,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_backup::archive::{ArchiveBase, ArchiveRound, ClusterArchive};
-use baton_backup::{AgeRecipients, BackupError, BackupErrorKind, S3Config, StoreAddress, StoreDirectory};
+use baton_backup::{
+    AgeRecipients, BackupError, BackupErrorKind, S3Config, StoreAddress, StoreAddressError, StoreDirectory,
+};
 use baton_config::ArchiveConfig;
 use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
@@ -50,16 +52,23 @@ pub struct ArchiveTarget {
     config: ArchiveConfig,
 }
 
+/// Why the `archive` section of the configuration is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum ArchiveConfigError {
+    /// It names neither a directory nor a bucket.
+    #[error("archive.location is invalid: {0}")]
+    Location(StoreAddressError),
+    /// A recipient is not a public key of age.
+    #[error("archive.recipients is invalid: {0}: {}", .0.advice)]
+    Recipients(BackupError),
+}
+
 impl ArchiveTarget {
     /// `None` if no archive is configured.
-    pub fn from_config(config: &ArchiveConfig) -> Result<Option<Self>, String> {
+    pub fn from_config(config: &ArchiveConfig) -> Result<Option<Self>, ArchiveConfigError> {
         let Some(location) = &config.location else { return Ok(None) };
-        let address = location
-            .parse()
-            .map(StoreAddress::absolute)
-            .map_err(|error| format!("archive.location is invalid: {error}"))?;
-        let recipients = AgeRecipients::parse(&config.recipients)
-            .map_err(|error| format!("archive.recipients is invalid: {error}: {}", error.advice))?;
+        let address = location.parse().map(StoreAddress::absolute).map_err(ArchiveConfigError::Location)?;
+        let recipients = AgeRecipients::parse(&config.recipients).map_err(ArchiveConfigError::Recipients)?;
 
         let server = S3Config { s3_endpoint: config.s3_endpoint.clone(), variables: ArchiveConfig::environment() };
         Ok(Some(Self { address, server, recipients, config: config.clone() }))

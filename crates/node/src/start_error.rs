@@ -30,8 +30,8 @@ pub enum StartError {
     #[error(transparent)]
     Format(#[from] baton_control::controller::upgrade::UnsupportedFormatError),
     /// The section `archive` is invalid.
-    #[error("{0}")]
-    Archive(String),
+    #[error(transparent)]
+    Archive(baton_jobs::archive::ArchiveConfigError),
     /// The files of the section `tls` cannot be used.
     #[error(transparent)]
     Tls(#[from] baton_net::TlsError),

@@ -60,6 +60,20 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// snapshot is installed. The consensus layer applies a shorter timeout to the other parts.
 const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_mins(10);
 
+/// Why a call to another node failed.
+#[derive(Debug, thiserror::Error)]
+pub enum PeerCallError {
+    /// The node's address is malformed.
+    #[error(transparent)]
+    Address(#[from] channels::PeerAddressError),
+    /// The node refused the call, or cannot be reached.
+    #[error("{}", describe_status(.0))]
+    Failed(#[from] Status),
+    /// The node did not respond in time.
+    #[error("no response within {0:?}")]
+    TimedOut(Duration),
+}
+
 /// Returns the message of a status with its root cause, such as `tcp connect error: Connection refused`.
 pub fn describe_status(status: &Status) -> String {
     let mut cause = status.source();

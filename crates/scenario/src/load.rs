@@ -31,7 +31,7 @@ pub struct ScenarioProject {
     /// Validates a set of documents as a node would, templates included.
     pub check: fn(&[Document]) -> Result<(), Vec<String>>,
     /// Reads a further file of documents, in any encoding that `baton apply` accepts.
-    pub read: fn(&Path) -> Result<String, String>,
+    pub read: fn(&Path) -> anyhow::Result<String>,
     /// Renders the project's messages.
     pub render: RenderFn,
 }

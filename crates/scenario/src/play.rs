@@ -350,7 +350,7 @@ impl<'s> ScenarioRunner<'s> {
         for name in &line.words {
             let path = self.scenario.path.with_file_name(name);
             let text = match &self.scenario.project {
-                Some(project) => (project.read)(&path).map_err(anyhow::Error::msg)?,
+                Some(project) => (project.read)(&path)?,
                 None => baton_text::read_file(&path).with_context(|| path.display().to_string())?,
             };
             self.overlay_documents(&SourceText::new(&path.display().to_string(), &text))?;

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
-pub use self::job::{FailurePolicy, IntoJobResult, Job, JobScope};
+pub use self::job::{FailurePolicy, IntoJobResult, Job, JobError, JobScope};
 use self::job::{InstancesFn, JobKind, StartFn, TermFn};
 use self::registry::{JobFailure, JobRegistration};
 pub use self::registry::{JobRegistry, JobState, JobStatus};
@@ -197,7 +197,7 @@ impl InstanceProgress {
 
 async fn attempt(start: &StartFn) -> Result<(), JobFailure> {
     match AssertUnwindSafe(async { start().await }).catch_unwind().await {
-        Ok(result) => result.map_err(|message| JobFailure { message, is_panic: false }),
+        Ok(result) => result.map_err(|error| JobFailure { message: error.to_string(), is_panic: false }),
         Err(panic) => Err(JobFailure {
             message: format!("it panicked: {}", without_values(panic_message(&*panic))),
             is_panic: true,

@@ -247,7 +247,7 @@ impl ShardActor {
             match flatten_read(metadata) {
                 Ok(metadata) => actor.open_epoch(epoch, library, metadata, ctx),
                 Err(error) => {
-                    tracing::warn!(shard = %actor.shard, error, "the shard's metadata could not be read");
+                    tracing::warn!(shard = %actor.shard, %error, "the shard's metadata could not be read");
                     actor.activate_again_later(ctx);
                 }
             }

@@ -193,7 +193,7 @@ impl ShardActor {
                 _ if actor.transfers.is_in_progress() => return actor.erasures.fail(customer),
                 Ok(removal) => removal,
                 Err(error) => {
-                    tracing::warn!(customer = %customer.pseudonym(), error, "an erasure failed and will be retried");
+                    tracing::warn!(customer = %customer.pseudonym(), %error, "an erasure failed and will be retried");
                     return actor.erasures.fail(customer);
                 }
             };

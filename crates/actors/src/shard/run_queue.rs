@@ -77,7 +77,7 @@ impl RunQueue {
                     load_versions(customer, &library);
                 }
                 // The receiver is gone if the shard has stopped deciding meanwhile.
-                let _ = loaded.send(customer.map_err(|error| error.to_string()));
+                let _ = loaded.send(customer);
             }
         });
         actix_rt::spawn(async move {

@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::{CommandOutcome, ReplyFn};
-use crate::shard::{ShardActor, flatten_read};
+use crate::shard::{ShardActor, ShardReadError, flatten_read};
 
 /// The number of journal entries that triggers a fold. Every reader has to add up the unfolded entries.
 const FOLD_AT: u64 = 64;
@@ -107,7 +107,7 @@ impl ShardActor {
                 tracing::warn!(
 
                     shard = %actor.shard,
-                    error,
+                    %error,
                     "statistics are incomplete: customers could not be read"
                 );
                 let context = Rc::downgrade(&context);
@@ -161,7 +161,7 @@ impl ShardActor {
                     tracing::warn!(
 
                         shard = %actor.shard,
-                        error,
+                        %error,
                         "statistics could not be aggregated"
                     );
                 }
@@ -192,7 +192,7 @@ impl ShardActor {
 #[derive(Message)]
 #[rtype(result = "()")]
 pub(crate) struct ForgetExamples {
-    pub(crate) done: oneshot::Sender<Result<bool, String>>,
+    pub(crate) done: oneshot::Sender<Result<bool, ShardReadError>>,
 }
 
 impl Handler<ForgetExamples> for ShardActor {

@@ -517,7 +517,7 @@ impl baton_ports::codes::Codes for FakeServices {
         &self,
         _: baton_model::text_id::PoolId,
         _: baton_model::ids::EnrolmentId,
-    ) -> BoxFuture<'_, Result<Option<String>, String>> {
+    ) -> BoxFuture<'_, Result<Option<String>, baton_ports::codes::CodeError>> {
         unreachable!("no template of these tests has a code")
     }
 }

@@ -31,6 +31,7 @@ use futures::future::try_join_all;
 use tonic::Status;
 
 use super::CustomerService;
+use crate::internal_client::InternalCallError;
 
 /// How long a lookup that this node makes for its own use waits for the other nodes.
 pub(crate) const INTERNAL_CALL_MAX: Duration = Duration::from_secs(2);
@@ -59,12 +60,15 @@ impl AddressHolders {
 
 impl CustomerService {
     /// Looks up any number of addresses, for this node's own use.
-    pub fn find_all(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<AddressHolders>, String>> {
+    pub fn find_all(
+        &self,
+        addresses: Vec<LookupAddress>,
+    ) -> BoxFuture<'_, Result<Vec<AddressHolders>, InternalCallError>> {
         Box::pin(async move {
             let mut all = Vec::with_capacity(addresses.len());
             for some in addresses.chunks(PAGE_SIZE_MAX) {
                 let found = self.holders(some, HolderFilter::default(), CallDeadline::after(INTERNAL_CALL_MAX)).await;
-                all.extend(found.map_err(|failure| Status::from(failure).message().to_owned())?);
+                all.extend(found.map_err(Status::from)?);
             }
             Ok(all)
         })

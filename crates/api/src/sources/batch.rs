@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::customers::CustomerService;
 use crate::events::warnings::EventWarnings;
-use crate::internal_client::InternalClient;
+use crate::internal_client::{InternalCallError, InternalClient};
 
 /// A batch ends with the payload that brings it to this many events and skipped items, or to this many bytes.
 const EVENTS_MAX: usize = 2_000;
@@ -65,6 +65,19 @@ pub(crate) struct ResolvedEvent {
     has_id: bool,
     pub(crate) gaps: Vec<OmittedField>,
     pub(crate) event: IngestEvent,
+}
+
+/// The customers of a batch cannot be looked up right now.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("customer lookup failed ({0})")]
+pub struct LookupFailed(InternalCallError);
+
+/// Some events of a batch have no final result, and must be sent again.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("not all events have been accepted yet ({reason})")]
+pub struct EventsPending {
+    /// The stable name of what the first one waits for.
+    reason: &'static str,
 }
 
 impl SourceBatch {
@@ -118,7 +131,7 @@ impl SourceBatch {
         &mut self,
         calls: &InternalClient,
         resolved: &mut ResolvedCustomers,
-    ) -> Result<(), String> {
+    ) -> Result<(), LookupFailed> {
         self.resolve_customers_with(&calls.customers, resolved).await
     }
 
@@ -126,7 +139,7 @@ impl SourceBatch {
         &mut self,
         finder: &CustomerService,
         resolved: &mut ResolvedCustomers,
-    ) -> Result<(), String> {
+    ) -> Result<(), LookupFailed> {
         let is_new = |(payload, number, _): &&(usize, u32, DraftEvent)| {
             !resolved.contains_key(&(self.payloads[*payload].offset, *number))
         };
@@ -183,8 +196,8 @@ impl SourceBatch {
         self.events.iter().map(|item| &item.event).collect()
     }
 
-    /// Applies the results of ingesting [`Self::unsent`]. The error says what the remaining events wait for.
-    pub fn apply_results(&mut self, results: Vec<EventOutcome>, warnings: &EventWarnings) -> Result<(), String> {
+    /// Applies the results of ingesting [`Self::unsent`].
+    pub fn apply_results(&mut self, results: Vec<EventOutcome>, warnings: &EventWarnings) -> Result<(), EventsPending> {
         let mut waits_for = None;
         for (item, outcome) in std::mem::take(&mut self.events).into_iter().zip(results) {
             match outcome {
@@ -208,7 +221,7 @@ impl SourceBatch {
                 }
             }
         }
-        waits_for.map_or(Ok(()), |reason| Err(format!("not all events have been accepted yet ({reason})")))
+        waits_for.map_or(Ok(()), |reason| Err(EventsPending { reason }))
     }
 
     /// Counts the outcomes of the payloads.
@@ -271,14 +284,14 @@ impl SourceBatch {
     }
 }
 
-async fn look_up(finder: &CustomerService, addresses: Vec<LookupAddress>) -> Result<CustomerResolver, String> {
+async fn look_up(finder: &CustomerService, addresses: Vec<LookupAddress>) -> Result<CustomerResolver, LookupFailed> {
     let began = Instant::now();
     loop {
         match finder.find_all(addresses.clone()).await {
             Ok(holders) => {
                 return Ok(addresses.into_iter().zip(holders.into_iter().map(|holders| holders.0)).collect());
             }
-            Err(reason) if began.elapsed() >= LOOK_UP_MAX => return Err(format!("customer lookup failed ({reason})")),
+            Err(error) if began.elapsed() >= LOOK_UP_MAX => return Err(LookupFailed(error)),
             Err(_) => sleep(LOOK_UP_EVERY).await,
         }
     }

@@ -56,7 +56,7 @@ impl SourceService {
         batch
             .resolve_customers_with(&self.finder, &mut ResolvedCustomers::new())
             .await
-            .map_err(|reason| QueryError::FailedPrecondition { reason })?;
+            .map_err(|error| QueryError::FailedPrecondition { reason: error.to_string() })?;
         let event = |ResolvedEvent { gaps, event: IngestEvent { customer, event }, .. }| {
             let left_out =
                 gaps.into_iter().map(|gap: OmittedField| format!("{} is omitted: {}", gap.field, gap.reason));

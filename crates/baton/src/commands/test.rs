@@ -99,7 +99,7 @@ fn run_all(paths: Vec<PathBuf>) -> Result<Vec<TestOutcome>, CliError> {
         scenario.project = Some(ScenarioProject {
             documents: documents.clone(),
             check: |all| check_set(all).map(drop).map_err(lines),
-            read: |path| read_file(path).map(|file| file.text).map_err(|failure| failure.message),
+            read: |path| read_file(path).map(|file| file.text).map_err(|failure| anyhow::Error::msg(failure.message)),
             render,
         });
         TestOutcome { failure: play(&scenario).err().map(|failure| failure.to_string()), file: test.name }

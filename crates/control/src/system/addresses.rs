@@ -69,7 +69,7 @@ impl SystemGroup {
         let announce = |other| system::write(&self.local.channels, other, SystemWrite::Address(address.to_owned()));
         let proofs = join_all(others.map(|other| announce(&other.peer_address))).await;
         // One peer that reaches the new address is enough.
-        proofs.into_iter().reduce(Result::or).unwrap_or(Ok(()))?;
+        proofs.into_iter().reduce(Result::or).unwrap_or(Ok(())).map_err(|error| error.to_string())?;
         self.store_address(self.node, address).await.map_err(|error| error.to_string())
     }
 

@@ -205,7 +205,7 @@ impl PartitionReader {
         let (mut batch, waiting) =
             sources.run_blocking(move || (SourceBatch::map(&source, &mut waiting, until), waiting)).await?;
         let mut pin = pin.unwrap_or(ReplayPin { until: batch.end(), version, found: ResolvedCustomers::new() });
-        batch.resolve_customers(&sources.calls, &mut pin.found).await?;
+        batch.resolve_customers(&sources.calls, &mut pin.found).await.map_err(|error| error.to_string())?;
         open.rows.progress.pin = Some(pin);
         open.rows.progress.mark = batch.mark(open.rows.progress.mark);
         self.store(open).await?;

@@ -37,7 +37,7 @@ impl SourceWebhooks for SourceRuntime {
             batch
                 .resolve_customers(&self.calls, &mut ResolvedCustomers::new())
                 .await
-                .map_err(WebhookError::Unavailable)?;
+                .map_err(|error| WebhookError::Unavailable(error.to_string()))?;
             if !has_id {
                 batch.renew_opt_outs();
             }

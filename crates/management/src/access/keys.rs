@@ -12,6 +12,7 @@ use baton_model::access::{Keyring, KeyringError};
 use baton_model::ids::NodeId;
 use baton_model::time::to_millis;
 use baton_ports::errors::ClusterError;
+use baton_rpc::peer::PeerCallError;
 use baton_rpc::peer::access::{AccessReport, fetch_access_report};
 use baton_rpc::peer::channels::PeerChannels;
 use baton_storage::records::keyring_write;
@@ -29,7 +30,7 @@ const PROPAGATION_POLL_EVERY: Duration = Duration::from_millis(20);
 const RECORD_USES_EVERY: Duration = Duration::from_mins(1);
 
 /// Each node's report, or the reason why it could not be fetched.
-pub(super) type AccessReports = BTreeMap<NodeId, Result<AccessReport, String>>;
+pub(super) type AccessReports = BTreeMap<NodeId, Result<AccessReport, PeerCallError>>;
 
 /// Changes the keyring and tracks the use of its keys.
 pub(crate) struct KeyStore {

@@ -92,7 +92,7 @@ impl ClusterService {
         let call = AuditedCall::new("settings", by);
         let definitions = &self.definitions;
         definitions.load().await.map_err(ClusterError::unavailable)?;
-        let fits = |history| definitions.check_history(history).map_err(|error| error.to_string());
+        let fits = |history| definitions.check_history(history);
         self.system.administer(call, |placing| placing.set_settings(change, fits)).await?;
         self.settings()
     }

@@ -14,7 +14,7 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::time::timeout;
 
-use super::{PeerChannels, describe_status};
+use super::{PeerCallError, PeerChannels};
 
 /// A client without an API key or without TLS, which is served only because the cluster is not secured yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,19 +53,18 @@ impl From<InsecureCaller> for admin::OpenCaller {
 }
 
 /// Fetches the report of the node at `address`. With `probe`, that node also tests mutual TLS with every other node.
-/// The error is a human-readable message.
 pub fn fetch_access_report<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
     probe: bool,
     time_limit: Duration,
-) -> BoxFuture<'a, Result<AccessReport, String>> {
+) -> BoxFuture<'a, Result<AccessReport, PeerCallError>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        let mut client = PeerServiceClient::new(peers.channel(address)?);
         match timeout(time_limit, client.report_access(peers.request(pb::ReportAccessRequest { probe }))).await {
             Ok(Ok(report)) => Ok(from_pb(report.into_inner())),
-            Ok(Err(status)) => Err(describe_status(&status)),
-            Err(_) => Err(format!("no response within {time_limit:?}")),
+            Ok(Err(status)) => Err(status.into()),
+            Err(_) => Err(PeerCallError::TimedOut(time_limit)),
         }
     })
 }

@@ -3,11 +3,11 @@
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 
-use super::PeerChannels;
+use super::{PeerCallError, PeerChannels};
 
 /// Has the node at `address` run its part of an archiving round, and returns its report.
-pub async fn request(peers: &PeerChannels, address: &str, round: pb::ArchiveRound) -> Result<String, String> {
-    let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+pub async fn request(peers: &PeerChannels, address: &str, round: pb::ArchiveRound) -> Result<String, PeerCallError> {
+    let mut client = PeerServiceClient::new(peers.channel(address)?);
     let response = client.archive(peers.request(round)).await;
-    Ok(response.map_err(|status| status.message().to_owned())?.into_inner().report)
+    Ok(response?.into_inner().report)
 }

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use tokio::time::timeout;
 use tonic::codegen::Bytes;
 
-use super::{MESSAGE_BYTES_MAX, PeerChannels, describe_status};
+use super::{MESSAGE_BYTES_MAX, PeerCallError, PeerChannels};
 
 /// A node's view of the suppression list's group or the system group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -28,16 +28,15 @@ pub struct GroupConfirmation {
     pub is_current: bool,
 }
 
-/// Queries the node at `address` about the suppression list's group, or else the system group. Returns `Ok(None)` if
-/// the node's release lacks this method. The error is a human-readable message.
+/// Queries the node at `address` about the suppression list's group, or else the system group.
 pub fn confirm<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
     for_suppression_list: bool,
     time_limit: Duration,
-) -> BoxFuture<'a, Result<GroupConfirmation, String>> {
+) -> BoxFuture<'a, Result<GroupConfirmation, PeerCallError>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        let mut client = PeerServiceClient::new(peers.channel(address)?);
         match timeout(
             time_limit,
             client.confirm(peers.request(pb::ConfirmRequest { suppression_list: for_suppression_list })),
@@ -48,23 +47,22 @@ pub fn confirm<'a>(
                 let pb::ConfirmResponse { index, digest, has_quorum, is_current } = response.into_inner();
                 Ok(GroupConfirmation { index, digest, has_quorum, is_current })
             }
-            Ok(Err(status)) => Err(describe_status(&status)),
-            Err(_) => Err(format!("no response within {time_limit:?}")),
+            Ok(Err(status)) => Err(status.into()),
+            Err(_) => Err(PeerCallError::TimedOut(time_limit)),
         }
     })
 }
 
-/// Sends encoded changes to the list's leader at `address`, and returns their encoded effects. The error is a
-/// human-readable message.
+/// Sends encoded changes to the list's leader at `address`, and returns their encoded effects.
 pub fn change_suppressions<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
     changes: Bytes,
-) -> BoxFuture<'a, Result<Bytes, String>> {
+) -> BoxFuture<'a, Result<Bytes, PeerCallError>> {
     Box::pin(async move {
-        let client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        let client = PeerServiceClient::new(peers.channel(address)?);
         let request = peers.request(pb::SuppressionChanges { changes });
         let response = client.max_decoding_message_size(MESSAGE_BYTES_MAX).change_suppressions(request).await;
-        response.map(|response| response.into_inner().effects).map_err(|status| describe_status(&status))
+        response.map(|response| response.into_inner().effects).map_err(PeerCallError::Failed)
     })
 }

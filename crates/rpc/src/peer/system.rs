@@ -6,7 +6,7 @@ use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
 
-use super::{PeerChannels, describe_status};
+use super::{PeerCallError, PeerChannels};
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -21,10 +21,14 @@ pub enum SystemWrite {
     Address(String),
 }
 
-/// Sends `write` to the node at `address`, without retries. The error is a human-readable message.
-pub fn write<'a>(peers: &'a PeerChannels, address: &'a str, write: SystemWrite) -> BoxFuture<'a, Result<(), String>> {
+/// Sends `write` to the node at `address`, without retries.
+pub fn write<'a>(
+    peers: &'a PeerChannels,
+    address: &'a str,
+    write: SystemWrite,
+) -> BoxFuture<'a, Result<(), PeerCallError>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        let mut client = PeerServiceClient::new(peers.channel(address)?);
         let call = async {
             match write {
                 SystemWrite::Audit(action) => client.audit(peers.request(action)).await.map(drop),
@@ -37,8 +41,6 @@ pub fn write<'a>(peers: &'a PeerChannels, address: &'a str, write: SystemWrite) 
             }
         };
         let response = tokio::time::timeout(RESPONSE_TIMEOUT, call).await;
-        response
-            .map_err(|_| format!("no response within {RESPONSE_TIMEOUT:?}"))?
-            .map_err(|status| describe_status(&status))
+        response.map_err(|_| PeerCallError::TimedOut(RESPONSE_TIMEOUT))?.map_err(PeerCallError::Failed)
     })
 }

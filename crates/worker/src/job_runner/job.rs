@@ -1,6 +1,6 @@
 //! The description of a job: its name, where and when it runs, and what a failure means.
 
-use std::fmt::Display;
+use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +12,11 @@ use futures::future::BoxFuture;
 use crate::customers::LocalCustomers;
 use crate::shards::ServedShard;
 
+/// Why an attempt failed. Each job has its own type of error, and the runner only shows it to operators.
+pub type JobError = Box<dyn Error + Send + Sync>;
+
 /// Starts one attempt.
-pub(super) type StartFn = Box<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+pub(super) type StartFn = Box<dyn Fn() -> BoxFuture<'static, Result<(), JobError>> + Send + Sync>;
 
 /// The term in which this node leads, if it does.
 pub(super) type TermFn = Box<dyn Fn() -> Option<u64> + Send + Sync>;
@@ -67,19 +70,19 @@ pub(super) struct JobInstance {
 
 /// What the function of a job can return.
 pub trait IntoJobResult: 'static {
-    /// Converts the value to a result whose error is shown to operators.
-    fn into_result(self) -> Result<(), String>;
+    /// Converts the value to a result.
+    fn into_result(self) -> Result<(), JobError>;
 }
 
 impl IntoJobResult for () {
-    fn into_result(self) -> Result<(), String> {
+    fn into_result(self) -> Result<(), JobError> {
         Ok(())
     }
 }
 
-impl<E: Display + 'static> IntoJobResult for Result<(), E> {
-    fn into_result(self) -> Result<(), String> {
-        self.map_err(|error| error.to_string())
+impl<E: Into<JobError> + 'static> IntoJobResult for Result<(), E> {
+    fn into_result(self) -> Result<(), JobError> {
+        self.map_err(Into::into)
     }
 }
 

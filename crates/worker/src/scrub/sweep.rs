@@ -50,7 +50,7 @@ pub(super) async fn sweep(
     write(served, epoch, forget_lookups(partitions, documents)).await?;
     let shard = [(served.shard, Arc::clone(&served.replica))];
     list.release_unused_tokens(shard.into()).await.map_err(|error| error.to_string())?;
-    while !served.handle.forget_examples().await? {
+    while !served.handle.forget_examples().await.map_err(|error| error.to_string())? {
         let status = served.handle.status();
         if !status.leading || status.epoch != epoch || served.read(|_| Ok(())).await.is_err() {
             return Err(INTERRUPTED.to_owned());

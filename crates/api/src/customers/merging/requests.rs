@@ -36,7 +36,8 @@ pub(crate) struct Merger {
     pub(crate) service: CustomerService,
     pub(crate) warnings: Arc<EventWarnings>,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) addresses: LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, String>>,
+    pub(crate) addresses:
+        LookupBatcher<LookupAddress, Result<BTreeMap<LookupAddress, AddressHolders>, InternalCallError>>,
 }
 
 impl Merger {

@@ -13,6 +13,7 @@ use jiff::Timestamp;
 
 use super::requests::SettingsChange;
 use super::{TopologyUpdate, refused};
+use crate::definitions::LoadDefinitionsError;
 use crate::settings::days;
 
 const ERASE_DAYS_MAX: u32 = 90;
@@ -24,7 +25,7 @@ impl TopologyUpdate {
     pub fn set_settings(
         &mut self,
         change: SettingsChange,
-        check_documents: impl FnOnce(CalendarSpan) -> Result<(), String>,
+        check_documents: impl FnOnce(CalendarSpan) -> Result<(), LoadDefinitionsError>,
     ) -> Result<(), ClusterError> {
         let Some(cluster) = &mut self.topology.cluster else {
             return Err(refused("the cluster is still being initialised".to_owned()));
@@ -57,8 +58,10 @@ impl TopologyUpdate {
             reason: error.to_string(),
         })?;
         if settings.history_days < cluster.history_days {
-            check_documents(days(settings.history_days))
-                .map_err(|reason| ClusterError::Setting { cause: cause::WINDOW_EXCEEDS_HISTORY, reason })?;
+            check_documents(days(settings.history_days)).map_err(|error| ClusterError::Setting {
+                cause: cause::WINDOW_EXCEEDS_HISTORY,
+                reason: error.to_string(),
+            })?;
         }
         if let Some(days) = erase_days {
             if !(1..=ERASE_DAYS_MAX).contains(&days) {

@@ -433,8 +433,10 @@ fn settings_are_checked_against_ranges_and_documents() {
     let mut update = cluster();
     let change = |history_days| SettingsChange { history_days: Some(history_days), ..SettingsChange::default() };
     update.set_settings(change(30), |_| panic!("a longer retention needs no check of the documents")).unwrap();
-    let refused = update.set_settings(change(20), |history| Err(format!("a rule needs more than {history}")));
-    assert_eq!(refused.unwrap_err().to_string(), "a rule needs more than P20D");
+    let refused = update.set_settings(change(20), |history| {
+        Err(crate::definitions::LoadDefinitionsError::Rows { reason: format!("a rule needs more than {history}") })
+    });
+    assert!(refused.unwrap_err().to_string().ends_with("a rule needs more than P20D"));
     let refused = update.set_settings(change(0), |_| Ok(())).unwrap_err().to_string();
     assert!(refused.starts_with("cluster.history_days is 0: "), "{refused}");
     let zone = SettingsChange { fallback_zone: Some("Mars/Base".to_owned()), ..SettingsChange::default() };
