@@ -14,6 +14,7 @@ mod quoted_names;
 mod quoted_paths;
 mod readability;
 mod silenced;
+mod string_errors;
 mod unfinished;
 
 use super::finding::TidyFinding;
@@ -30,6 +31,7 @@ pub const ALL: &[(&str, TidyCheck)] = &[
     ("inheritance", inheritance::check),
     ("banned_calls", banned_calls::check),
     ("silenced", silenced::check),
+    ("string_errors", string_errors::check),
     ("unfinished", unfinished::check),
     ("readability", readability::check),
     ("quoted_commands", quoted_commands::check),
