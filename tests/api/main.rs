@@ -77,6 +77,7 @@ mod support_actions;
 mod template_preview;
 mod test_clock;
 mod tested_journeys;
+mod text_files;
 mod transactional;
 mod tutorials;
 mod unsubscribe;

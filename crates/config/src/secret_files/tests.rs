@@ -25,6 +25,7 @@ fn byte_order_marks_and_trailing_newlines_are_stripped() {
     ] {
         assert_eq!(token("token", saved.as_bytes()).unwrap(), secret);
     }
+    assert_eq!(token("token", b"\xff\xfes\x003\0\r\0\n\0").unwrap(), "s3", "as PowerShell saves it");
 }
 
 #[test]
