@@ -24,6 +24,7 @@ use crate::customers::CustomerService;
 use crate::customers::addresses::AddressHolders;
 use crate::customers::subscribers::narrow_to_subscriber;
 use crate::events::warnings::EventWarnings;
+use crate::internal_client::InternalCallError;
 use crate::internal_client::batcher::LookupBatcher;
 
 /// A request that still fails after this long is shown in `baton cluster health`.
