@@ -41,11 +41,8 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     }
     let base = step_visit.position.base;
     let deadline = deadline(turn, step_visit, digest, base, base);
-    context::try_store(
-        turn,
-        step_visit.id,
-        Digest { key, origins: Some(Vec::new()), ..Digest::default() }.into_context(),
-    );
+    let empty = Digest { key, origins: Some(Vec::new()), ..Digest::default() };
+    context::try_store(turn, step_visit.id, empty.into_context());
     add_items(turn, step_visit.id, &brought, digest);
     if is_past(deadline, base, turn.due) {
         return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));

@@ -237,7 +237,7 @@ fn check_state_size(
     event: &StoredEvent,
     live: Option<EnrolmentId>,
 ) -> Result<(), Reason> {
-    if turn.state.has_room_for(event, live, journey.category == Category::Transactional.then_some(&journey.id)) {
+    if turn.state.has_room_for(event, live, may_use_reserve(journey).then_some(&journey.id)) {
         return Ok(());
     }
     Err(Reason::new(ReasonCode::CustomerTooLarge, "storing the entry event would exceed the customer's size limit"))
@@ -265,8 +265,11 @@ fn check_enrolment_limits(turn: &mut Turn<'_>, journey: &Journey, live: Option<E
 pub(super) fn has_free_place(turn: &Turn<'_>, journey: &Journey) -> bool {
     let total = turn.state.enrolments.live.len();
     total < Enrolments::LIVE_MAX
-        || (journey.category == Category::Transactional
-            && fits_reserve(Enrolments::LIVE_MAX, total, count_live(turn, journey)))
+        || (may_use_reserve(journey) && fits_reserve(Enrolments::LIVE_MAX, total, count_live(turn, journey)))
+}
+
+fn may_use_reserve(journey: &Journey) -> bool {
+    journey.category == Category::Transactional
 }
 
 fn count_live(turn: &Turn<'_>, journey: &Journey) -> usize {
