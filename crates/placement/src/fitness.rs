@@ -55,7 +55,7 @@ pub struct FitnessEvidence {
     pub exclusions: Vec<Exclusion>,
     /// The node's own measurements.
     pub own: NodeCondition,
-    /// The measurements of the peers that respond. Earlier releases report none, so they do not count.
+    /// The measurements of the peers that respond and have reported.
     pub peers: Vec<NodeCondition>,
     /// All other members of the cluster.
     pub members: BTreeSet<NodeId>,
@@ -144,7 +144,7 @@ pub fn assess(evidence: &FitnessEvidence) -> FitnessVerdict {
 }
 
 /// Returns whether a majority of `voters` can elect the candidate. Each needs a link to it, and must sync its vote
-/// within `sync_max`. A node of an earlier release reports no condition, and is assumed to work.
+/// within `sync_max`. A node that has not reported its condition is assumed to work.
 ///
 /// A leader keeps committing on disks that are too slow for that, so a transfer would only leave the group without one.
 pub fn is_electable(candidate: NodeId, voters: &BTreeMap<NodeId, Option<NodeCondition>>, sync_max: Duration) -> bool {

@@ -36,7 +36,7 @@ pub struct NodeStatus {
     pub fences: BTreeMap<ShardId, ReplicaId>,
     /// How suitable the node finds itself as a leader.
     pub fitness: Fitness,
-    /// The measurements with which its peers compare their own. Earlier releases report none.
+    /// The measurements with which its peers compare their own, once it has taken them.
     pub condition: Option<NodeCondition>,
 }
 
@@ -64,8 +64,7 @@ pub struct ObservedState {
     pub unreachable: BTreeSet<NodeId>,
     /// The nodes that an operator may stop at any moment.
     pub in_maintenance: BTreeSet<NodeId>,
-    /// The latest reports. Earlier releases send none, so a node without one is assumed to be current and to have
-    /// space.
+    /// The latest reports. A node that has sent none is assumed to be current and to have space.
     pub statuses: BTreeMap<NodeId, NodeStatus>,
     /// The nodes that vote in each group.
     pub voters: BTreeMap<RaftGroup, BTreeSet<NodeId>>,
