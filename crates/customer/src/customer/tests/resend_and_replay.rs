@@ -285,8 +285,8 @@ fn a_message_without_render_inputs_is_found_although_todays_rules_decide_otherwi
                steps: [{{id: bill, message: {{channel: app, template: bill}}}}]}}"
         )
     };
-    let ignore = "reentry: {mode: always, on_duplicate_key: ignore},";
-    let restart = "reentry: {mode: always, on_duplicate_key: restart},";
+    let ignore = "reentry: {on_duplicate_key: ignore},";
+    let restart = "reentry: {on_duplicate_key: restart},";
     // Today the second event would get a run of its own, and with `restart` the third would be refused as outdated.
     for (as_it_was, written) in [(ignore, ""), (restart, restart)] {
         let mut recording = RecordingFixture::new();
