@@ -1,7 +1,10 @@
 //! Tests that data from earlier releases is read intact: the data directory of a killed node, and a backup of it.
 //!
-//! `released/format-<N>.tar.gz` has both, as written by the release with format N. It also has the node's configuration
-//! and its responses about each customer. From format 9, it has the node's continuous archive too.
+//! `released/format-<N>.tar.gz` has both, as a release wrote them in format N. It also has the node's configuration and
+//! its responses about each customer. From format 9, it has the node's continuous archive too.
+//!
+//! `released/record.py` records such a file. Those of formats 3, 7, 8 and 9 tell other stories than that script, so
+//! each check applies to the files that have its part of `answers.json`.
 
 mod routes;
 
@@ -17,8 +20,28 @@ use tests::curl::public_address;
 
 use crate::harness::{NodeProcess, eventually, get};
 
-/// The formats that have such a file. A release with a new format adds its own.
-const FORMATS: [u32; 4] = [3, 7, 8, 9];
+/// Declares the tests of each format.
+macro_rules! formats {
+    ($($name:ident = $format:literal),*) => {$(
+        mod $name {
+            #[tokio::test(flavor = "multi_thread")]
+            async fn data_directory_opens_intact_and_goes_on_working() {
+                super::check_data_directory($format).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn backup_is_restored_intact() {
+                super::check_backup($format, None).await;
+            }
+        }
+    )*};
+}
+
+// A release with a new format adds its own.
+formats! {
+    format_1 = 1, format_2 = 2, format_3 = 3, format_4 = 4, format_5 = 5,
+    format_6 = 6, format_7 = 7, format_8 = 8, format_9 = 9, format_10 = 10
+}
 
 /// Phrases in the summaries that the releases printed, each with its current wording.
 const REWORDED: [(&str, &str); 6] = [
@@ -62,6 +85,16 @@ fn after_resharding(mut answers: Value) -> Value {
     let commands = answers["commands"].as_array_mut().unwrap().iter_mut();
     commands.filter(|recorded| recorded["command"][1] == "stats").for_each(keep_only_counts);
     answers["sync"]["state"] = "unverified".into();
+    answers
+}
+
+/// The responses to expect after any restore, which retires the codes that were still available.
+fn after_restore(mut answers: Value) -> Value {
+    let commands = answers.get_mut("commands").and_then(Value::as_array_mut).into_iter().flatten();
+    for listed in commands.filter(|recorded| recorded["command"][0] == "code") {
+        let pool = &mut listed["output"]["pools"][0];
+        pool["retired"] = std::mem::replace(&mut pool["available"], 0.into());
+    }
     answers
 }
 
@@ -126,7 +159,7 @@ fn includes(now: &Value, then: &Value) -> bool {
 /// Asserts that customers are found by address, even if the release had no address index.
 async fn check_addresses(node: &NodeProcess, customers: &Map<String, Value>) {
     let emails = customers.iter().filter_map(|(id, known)| Some((id, known["get"]["traits"]["email"].as_str()?)));
-    let emails: Vec<_> = emails.step_by(10).collect();
+    let emails: Vec<_> = emails.step_by(customers.len() / 6).collect();
     assert!(emails.len() >= 3, "{emails:?}");
     for (id, email) in emails {
         let find = async || Some(node.command(&["customer", "find", email]).await).filter(|out| out.status.success());
@@ -157,12 +190,12 @@ async fn check_statistics(node: &NodeProcess, answers: &Value) {
 
 /// Asserts that bounces and STOP replies migrate to the suppression list, and that an old unsubscribe link still works.
 async fn check_opt_outs(node: &NodeProcess, opt_outs: &Value) {
-    let Some(link) = opt_outs["link"].as_str() else { return };
-    let bounced = opt_outs["barred"].as_array().unwrap().iter();
-    for address in bounced.chain([&opt_outs["stopped"]]).map(|address| address.as_str().unwrap()) {
+    let bounced = opt_outs["barred"].as_array().into_iter().flatten();
+    for address in bounced.chain(opt_outs.get("stopped")).map(|address| address.as_str().unwrap()) {
         let listed = async || String::from_utf8(node.command(&["suppression", "list", address]).await.stdout).unwrap();
         eventually(address, async || listed().await.contains(address).then_some(())).await;
     }
+    let Some(link) = opt_outs["link"].as_str() else { return };
     let public = public_address(&node.sink().with_file_name("node.log"));
     let path = link.find("/unsubscribe").unwrap();
     assert_eq!(get(public, &link[path..]).await.unwrap().status, 200);
@@ -185,16 +218,16 @@ async fn json_output(node: &NodeProcess, args: &[&str]) -> Value {
 async fn check_responses(node: &NodeProcess, answers: &Value) {
     let ask = async |args: &[&str]| normalise_numbers(json_output(node, args).await);
     let customers = answers["customers"].as_object().unwrap();
-    assert!(customers.len() >= 60, "only {} customers", customers.len());
+    assert!(customers.len() >= 12, "only {} customers", customers.len());
     let mut attempts = 0;
     for (id, known) in customers {
         let mut customer = ask(&["customer", "get", id]).await;
-        // Releases before format 8 did not list them.
-        if known["get"]["devices"].is_null() {
-            customer.as_object_mut().unwrap().remove("devices");
+        // Releases before format 8 did not report devices, and those before format 10 neither of the others.
+        for field in ["devices", "identity", "permissions"] {
+            if known["get"][field].is_null() {
+                customer.as_object_mut().unwrap().remove(field);
+            }
         }
-        // No release up to format 9 has reported these.
-        customer.as_object_mut().unwrap().retain(|field, _| !["identity", "permissions"].contains(&field.as_str()));
         assert_eq!(customer, known["get"], "{id}");
         let mut timeline = ask(&["customer", "timeline", id]).await;
         // The node applies its retention to customers whose timers an earlier release has armed for later.
@@ -210,7 +243,7 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
     check_addresses(node, customers).await;
     check_statistics(node, answers).await;
     check_opt_outs(node, &answers["opt_outs"]).await;
-    assert!(attempts >= 40, "only {attempts} attempts are known");
+    assert!(attempts >= customers.len() * 2 / 3, "only {attempts} attempts are known");
     assert_eq!(approvals(&ask(&["approval", "list"]).await), approvals(&answers["approvals"]));
     assert_eq!(ask(&["list"]).await, answers["documents"]);
     // Since format 8, these cover a merge, an erasure, a fit, a proposal, a catalog, segments and statistics.
@@ -227,6 +260,14 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
         let refusal = caller.try_run(&format!("event send {erased} Returned")).await.unwrap_err();
         assert!(refusal.contains("rejected (erased)"), "{refusal}");
     }
+    if let Some(club) = answers["club"].as_array() {
+        let caller = TestCaller::new(node.endpoint().to_owned());
+        let has_members = async || {
+            let members = caller.post("/baton.v1.CustomerService/ListMembers", r#"{"list": "club"}"#).await.body;
+            club.iter().all(|member| members.contains(&member.to_string())).then_some(())
+        };
+        eventually("the list is indexed", has_members).await;
+    }
     if let Some(sync) = answers.get("sync") {
         let is_synced = async || includes(&ask(&["sync", "list"]).await["syncs"][0], sync).then_some(());
         eventually("the sync has its members", is_synced).await;
@@ -240,37 +281,107 @@ async fn check_key(node: &NodeProcess, answers: &Value) {
     caller.run("event send newcomer Arrived").await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn released_data_directory_opens_intact() {
-    for format in FORMATS {
-        let directory = unpacked(format);
-        let answers = recorded_responses(directory.path());
-        let mut node = NodeProcess::open(directory).await;
-        check_responses(&node, &answers).await;
-        if format < 9 {
-            let shards = json_output(&node, &["cluster", "status"]).await["shards"].as_array().unwrap().len();
-            let converted = || node.log().matches("all customers of the shard are in format 9").count();
-            eventually("every shard is converted", async || (converted() >= shards).then_some(())).await;
-        } else {
-            let listed = json_output(&node, &["feed", "list"]).await;
-            assert!(includes(&listed["consumers"][0], &answers["consumer"]), "{listed}");
-        }
-        node.kill().await;
-        node.start_again().await;
-        check_responses(&node, &answers).await;
-        check_key(&node, &answers).await;
+/// The event that was stored for a parked customer is processed.
+async fn check_parked(node: &NodeProcess, answers: &Value) {
+    let Some(id) = answers["parked"]["customer"].as_str() else { return };
+    json_output(node, &["customer", "resume", id, "--by", "tests"]).await;
+    let traits = async || json_output(node, &["customer", "get", id]).await["traits"].take();
+    eventually("the event is processed", async || (traits().await == answers["parked"]["traits"]).then_some(())).await;
+}
+
+/// Waiting journeys send what they would have sent in the release, and nothing to an address that had opted out.
+async fn check_later_messages(node: &NodeProcess, answers: &Value) {
+    let Some(later) = answers.get("later") else { return };
+    json_output(node, &["cluster", "advance-clock", later["time"].as_str().unwrap(), "--by", "tests"]).await;
+    let sent = std::fs::read_to_string(node.sink().with_file_name("messages.jsonl")).unwrap();
+    let sent: Vec<Value> = sent.lines().map(|line| line.parse::<Value>().unwrap()["message"].take()).collect();
+    for address in later["silent"].as_array().unwrap() {
+        assert!(sent.iter().all(|message| message["to"] != *address), "{address} got a message");
     }
+    let sorted = |messages: &[Value]| {
+        let mut lines: Vec<_> =
+            messages.iter().map(|it| format!("{} {} {}", it["to"], it["text"], it["body"])).collect();
+        lines.sort();
+        lines
+    };
+    assert_eq!(sorted(&sent), sorted(later["messages"].as_array().unwrap()));
+}
+
+async fn check_data_directory(format: u32) {
+    let directory = unpacked(format);
+    let answers = recorded_responses(directory.path());
+    let mut node = NodeProcess::open(directory).await;
+    check_responses(&node, &answers).await;
+    if format < 9 {
+        let shards = json_output(&node, &["cluster", "status"]).await["shards"].as_array().unwrap().len();
+        let converted = || node.log().matches("all customers of the shard are in format 9").count();
+        eventually("every shard is converted", async || (converted() >= shards).then_some(())).await;
+    } else {
+        let listed = json_output(&node, &["feed", "list"]).await;
+        assert!(includes(&listed["consumers"][0], &answers["consumer"]), "{listed}");
+    }
+    node.kill().await;
+    node.start_again().await;
+    check_responses(&node, &answers).await;
+    check_key(&node, &answers).await;
+    check_parked(&node, &answers).await;
+    check_later_messages(&node, &answers).await;
+}
+
+/// Starts an empty node with the configuration and the clock of a release, and optionally with another number of shards.
+async fn empty_node(released: &TempDir, shard_count: Option<u32>) -> NodeProcess {
+    let directory = NodeProcess::directory();
+    let mut config: toml::Table = std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();
+    if let Some(time) = recorded_responses(released.path())["time"].as_str() {
+        config["clock"]["test_start"] = time.into();
+    }
+    if let Some(count) = shard_count {
+        config["cluster"]["shard_count"] = count.into();
+    }
+    std::fs::write(directory.path().join("node.toml"), config.to_string()).unwrap();
+    NodeProcess::open(directory).await
+}
+
+async fn check_backup(format: u32, shard_count: Option<u32>) {
+    let released = unpacked(format);
+    let node = empty_node(&released, shard_count).await;
+    let backup = released.path().join("backup");
+    let restored = node.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await;
+    assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
+    let mut answers = after_restore(recorded_responses(released.path()));
+    if format == 9 {
+        // A restore makes idle customers adopt the newest documents. This is what that changed in the release.
+        for (pointer, value) in answers["changed_by_adoption"].take().as_object().unwrap() {
+            *answers.pointer_mut(pointer).unwrap() = value.clone();
+        }
+        answers = after_resharding(answers);
+    }
+    check_responses(&node, &answers).await;
+}
+
+/// Restores an archive, and releases the cluster. Its predecessor was killed in the given minute.
+async fn check_archive(format: u32, minute: &str) {
+    let released = unpacked(format);
+    let node = empty_node(&released, None).await;
+    let operator = TestCaller::new(node.endpoint().to_owned());
+    operator.run(&format!("restore {}", released.path().join("archive").display())).await;
+    // Customers adopt the newest documents, and syncs start, only after the release.
+    let mut answers = after_resharding(after_restore(recorded_responses(released.path())));
+    answers.as_object_mut().unwrap().remove("sync");
+    check_responses(&node, &answers).await;
+    operator.run(&format!("cluster advance-clock {minute}:59Z")).await;
+    operator.run(&format!("cluster release --failed-at {minute}:30Z --yes")).await;
+    operator.run("cluster check").await;
+    check_key(&node, &answers).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_in_a_released_backup_keep_their_content() {
     let released = unpacked(7);
-    let directory = NodeProcess::directory();
-    std::fs::copy(released.path().join("node.toml"), directory.path().join("node.toml")).unwrap();
     let answers = recorded_responses(released.path());
     let backup = released.path().join("backup");
+    let new = empty_node(&released, None).await;
     let old = NodeProcess::open(released).await;
-    let new = NodeProcess::open(directory).await;
     assert!(new.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await.status.success());
     let messages = answers["customers"]
         .as_object()
@@ -288,48 +399,29 @@ async fn messages_in_a_released_backup_keep_their_content() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn released_backup_is_restored_intact() {
-    for (format, shard_count) in FORMATS.map(|format| (format, None)).into_iter().chain([(3, Some(2)), (7, Some(5))]) {
-        let released = unpacked(format);
-        let directory = NodeProcess::directory();
-        let mut config: toml::Table =
-            std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();
-        if let Some(count) = shard_count {
-            config["cluster"]["shard_count"] = count.into();
-        }
-        std::fs::write(directory.path().join("node.toml"), config.to_string()).unwrap();
-        let node = NodeProcess::open(directory).await;
-        let backup = released.path().join("backup");
-        let restored = node.command(&["cluster", "restore", "--by", "tests", backup.to_str().unwrap()]).await;
-        assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
-        let mut answers = recorded_responses(released.path());
-        if format == 9 {
-            // A restore makes idle customers adopt the newest documents. This is what that changed in the release.
-            for (pointer, value) in answers["changed_by_adoption"].take().as_object().unwrap() {
-                *answers.pointer_mut(pointer).unwrap() = value.clone();
-            }
-            answers = after_resharding(answers);
-        }
-        check_responses(&node, &answers).await;
-    }
+async fn released_backup_is_restored_into_fewer_or_more_shards() {
+    check_backup(3, Some(2)).await;
+    check_backup(7, Some(5)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn released_archive_is_restored_intact() {
-    let released = unpacked(9);
-    let directory = NodeProcess::directory();
-    std::fs::copy(released.path().join("node.toml"), directory.path().join("node.toml")).unwrap();
-    let node = NodeProcess::open(directory).await;
+async fn archive_of_format_9_is_restored_intact() {
+    check_archive(9, "2026-03-11T09:00").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn archive_of_format_10_is_restored_intact() {
+    check_archive(10, "2026-03-04T12:00").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_contact_imported_in_format_9_is_recognised_as_a_subscriber() {
+    let node = NodeProcess::open(unpacked(9)).await;
     let operator = TestCaller::new(node.endpoint().to_owned());
-    operator.run(&format!("restore {}", released.path().join("archive").display())).await;
-    let mut answers = after_resharding(recorded_responses(released.path()));
-    // Syncs start only after the release.
-    answers.as_object_mut().unwrap().remove("sync");
-    check_responses(&node, &answers).await;
-    operator.run("cluster advance-clock 2026-03-11T09:01:00Z").await;
-    operator.run("cluster release --failed-at 2026-03-11T09:00:30Z --yes").await;
-    operator.run("cluster check").await;
-    check_key(&node, &answers).await;
+    operator.run("event send account --trait email=kept@example.com").await;
+    let merged =
+        eventually("it is indexed", async || operator.try_run("customer merge --subscribers").await.ok()).await;
+    assert!(merged.contains("kept@example.com") && merged.contains("merged 1 of 1"), "{merged}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
