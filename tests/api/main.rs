@@ -29,6 +29,7 @@ mod experiments;
 mod explain;
 mod explain_summaries;
 mod export;
+mod failed_decisions;
 mod failed_disk;
 mod fast_clock;
 mod feed;

@@ -434,3 +434,22 @@ async fn an_erasure_reaches_an_address_that_a_release_wrote_into_the_audit_log()
     operator.run("customer erase holder --reason asked").await;
     eventually("the address is concealed", async || (!is_shown().await).then_some(())).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_of_inputs_from_before_format_10_is_marked_as_approximate() {
+    for (format, is_approximate) in [(7, true), (10, false)] {
+        let directory = unpacked(format);
+        let answers = recorded_responses(directory.path());
+        let (id, known) = answers["customers"].as_object().unwrap().iter().next().unwrap();
+        let node = NodeProcess::open(directory).await;
+        let caller = TestCaller::new(node.endpoint().to_owned());
+        let sent = known["messages"]["messages"].as_array().unwrap().iter().find(|it| it["state"] == "accepted");
+        let show = format!("message show {id} {}", sent.unwrap()["id"].as_str().unwrap());
+        for command in [format!("journey simulate {id} --against then"), show] {
+            let output = caller.run(&command).await;
+            assert_eq!(output.contains("this is approximate"), is_approximate, "format {format}, {command}: {output}");
+        }
+        let with_current_documents = caller.run(&format!("journey simulate {id}")).await;
+        assert!(!with_current_documents.contains("approximate"), "{with_current_documents}");
+    }
+}
