@@ -157,7 +157,7 @@ impl PeerWatch {
 
     /// Returns the measurements that a peer last reported.
     pub fn condition(&self, node: NodeId) -> Option<NodeCondition> {
-        lock(&self.statuses).get(&node)?.condition.clone()
+        Some(lock(&self.statuses).get(&node)?.condition.clone())
     }
 
     /// Returns what the polls show about this node's fitness: its links, and the measurements of its peers.

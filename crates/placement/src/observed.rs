@@ -36,8 +36,8 @@ pub struct NodeStatus {
     pub fences: BTreeMap<ShardId, ReplicaId>,
     /// How suitable the node finds itself as a leader.
     pub fitness: Fitness,
-    /// The measurements with which its peers compare their own, once it has taken them.
-    pub condition: Option<NodeCondition>,
+    /// The measurements with which its peers compare their own.
+    pub condition: NodeCondition,
 }
 
 /// What a node reports about one replica.
@@ -94,7 +94,7 @@ pub enum MoveTargetError {
 
 impl NodeStatus {
     fn has_link_to(&self, node: NodeId) -> bool {
-        self.condition.as_ref().is_some_and(|condition| condition.links.contains_key(&node))
+        self.condition.links.contains_key(&node)
     }
 }
 
@@ -297,14 +297,7 @@ mod tests {
         assert!(!without_two(Some(0)).has_lost_majority(SHARD), "the survivor follows a leader");
         let mut observed = without_two(Some(1));
         assert!(observed.has_lost_majority(SHARD));
-        observed
-            .statuses
-            .get_mut(&NodeId(4))
-            .unwrap()
-            .condition
-            .get_or_insert_default()
-            .links
-            .insert(NodeId(2), Duration::ZERO);
+        observed.statuses.get_mut(&NodeId(4)).unwrap().condition.links.insert(NodeId(2), Duration::ZERO);
         assert!(!observed.has_lost_majority(SHARD), "another node reaches a second voter");
     }
 

@@ -87,7 +87,7 @@ impl SystemGroup {
         let fences = self.topology().rebuilds.values().map(|rebuild| (rebuild.shard, rebuild.replica)).collect();
         let (fitness, condition) = self.local.fitness.borrow().clone();
         let replicas = self.local.groups.all().into_iter().map(replica).collect();
-        NodeStatus { spare_bytes, replicas, fences, fitness, condition: Some(condition) }
+        NodeStatus { spare_bytes, replicas, fences, fitness, condition }
     }
 
     /// The state of all nodes, by their latest reports.

@@ -129,7 +129,7 @@ pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
         Fitness::Unfit => pb::Fitness::Unfit,
         Fitness::Excluded => pb::Fitness::Excluded,
     };
-    let NodeCondition { failure, sync, links, is_confirmed } = status.condition.unwrap_or_default();
+    let NodeCondition { failure, sync, links, is_confirmed } = status.condition;
     pb::NodeStatus {
         spare_bytes: status.spare_bytes,
         replicas: replicas.collect(),
@@ -172,7 +172,7 @@ fn status_from_pb(status: pb::NodeStatus) -> NodeStatus {
         replicas: replicas.collect(),
         fences: fences.collect(),
         fitness,
-        condition: Some(condition),
+        condition,
     }
 }
 
