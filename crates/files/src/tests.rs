@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 
 use baton_wire::json;
-use baton_wire::pb::v1 as pb;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use serde_json::json;

@@ -92,7 +92,7 @@ impl CustomerResolver {
                 return Ok(id.clone());
             }
             let addresses = draft.addresses().cloned().collect();
-            return Err(UnresolvedCustomer::NoHolder { origin: draft.origin.to_string(), addresses });
+            return Err(UnresolvedCustomer::NoHolder { origin: draft.origin.clone(), addresses });
         };
         let mut holders: Vec<&CustomerId> = holders.iter().collect();
         for lookup in &draft.lookups {
@@ -104,7 +104,7 @@ impl CustomerResolver {
             return Ok(one.clone());
         }
         let examples = holders.into_iter().take(LISTED_CUSTOMERS_MAX).cloned().collect();
-        Err(UnresolvedCustomer::SeveralHolders { origin: draft.origin.to_string(), address: address.clone(), examples })
+        Err(UnresolvedCustomer::SeveralHolders { origin: draft.origin.clone(), address: address.clone(), examples })
     }
 
     /// Returns all holders if the draft is an opt-out for a shared address. It applies to all of them, because any of

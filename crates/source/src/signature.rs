@@ -198,7 +198,11 @@ impl SignatureScheme {
             header: header_name(header).map_err(|error| ("header", error.to_string()))?,
             prefix: prefix.clone(),
             encoding: *encoding,
-            timestamp: timestamp.as_deref().map(header_name).transpose().map_err(|message| ("timestamp", message))?,
+            timestamp: timestamp
+                .as_deref()
+                .map(header_name)
+                .transpose()
+                .map_err(|error| ("timestamp", error.to_string()))?,
             tolerance: tolerance.as_ref().map_or(TOLERANCE, CalendarSpan::clock),
             is_secret_encoded: false,
         })

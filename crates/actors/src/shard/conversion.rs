@@ -69,7 +69,7 @@ impl ShardActor {
             Err(error) => {
                 tracing::warn!(
                     shard = %actor.shard,
-                    error,
+                    %error,
                     "customers could not be read for their conversion; will retry"
                 );
                 Self::convert_later(&context, pass, RETRY_AFTER, ctx);

@@ -109,7 +109,6 @@ pub fn read_file(path: &Path) -> Result<pb::DocumentFile, CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::CliExit;
 
     fn names(paths: &[&Path]) -> Result<Vec<String>, CliError> {
         let sources = DocumentSources { files: paths.iter().map(|path| path.to_path_buf()).collect() };

@@ -315,7 +315,7 @@ impl ContactFile {
             }
             ContactField::UpdateTime => {
                 contact.update_time =
-                    contact.update_time.max(self.time(row, column).map_err(|error| error.to_string())?)
+                    contact.update_time.max(self.time(row, column).map_err(|error| error.to_string())?);
             }
             ContactField::Tags => contact.set_trait(TAGS_TRAIT.to_owned(), list(&row.values[column]).into()),
             ContactField::Attributes => {

@@ -32,6 +32,8 @@ fn read(path: &Path) -> Result<VendorFile, CliError> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::verbs::{Verb, journey::JourneyVerb};
     use crate::{CliExit, Endpoints, ProcessEnv};
