@@ -1,7 +1,6 @@
 //! Parses `host:port` addresses, where the host is a name or an IP address.
 
 use std::io;
-use std::io;
 use std::net::ToSocketAddrs;
 use std::net::{Ipv6Addr, SocketAddr};
 

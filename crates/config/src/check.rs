@@ -8,7 +8,6 @@ use std::ops::RangeInclusive;
 use baton_consensus::config::{ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS};
 use baton_governance::destination::is_country;
 use baton_model::format::DataFormat;
-use baton_model::identity::MergeMode;
 use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
 
