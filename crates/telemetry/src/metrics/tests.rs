@@ -89,7 +89,7 @@ fn state() -> NodeGauges {
 }
 
 /// The name, type, unit and help of each family, and one line that it has in [`populated_metrics`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 78] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 79] = [
     ("impaired", "gauge", "", "Whether the node leaves leadership to healthier nodes: 1 or 0.", "impaired 1"),
     (
         "stall_seconds",

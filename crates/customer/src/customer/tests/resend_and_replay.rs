@@ -310,7 +310,7 @@ fn a_message_without_render_inputs_is_found_although_todays_rules_decide_otherwi
             if let HistoryInput::Event { event, .. } = &mut row.input {
                 let event = Arc::make_mut(event);
                 event.occurred_at -= SignedDuration::from_mins(i64::from(event.message_id.as_str() == "c"));
-                event.client_timestamp = Some(event.occurred_at.to_string().into());
+                event.client_timestamp = Some(event.occurred_at.to_string());
             }
         }
         assert!(recorded.is_approximate());
