@@ -59,7 +59,7 @@ pub enum ArchiveConfigError {
     #[error("archive.location is invalid: {0}")]
     Location(StoreAddressError),
     /// A recipient is not a public key of age.
-    #[error("archive.recipients is invalid: {0}: {}", .0.advice)]
+    #[error("archive.recipients is invalid: {0}: {advice}", advice = .0.advice)]
     Recipients(BackupError),
 }
 

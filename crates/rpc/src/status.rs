@@ -317,6 +317,8 @@ impl std::fmt::Display for RpcError {
     }
 }
 
+impl std::error::Error for RpcError {}
+
 /// Cuts the middle out of a long string, which is usually an echoed field. A status travels in headers, of which
 /// clients accept 8 KiB, and contains the string three times: once percent-encoded, and twice in Base64.
 fn truncate_middle(mut text: String) -> String {
