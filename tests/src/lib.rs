@@ -4,6 +4,7 @@
 //!
 //! * `journeys` runs scenario files against the pure core.
 //! * `api` tests one real node through its public API, and kills it at random moments.
+//! * `model` compares one real node with a model of the manual, for generated histories.
 //! * `cluster` injects process and network faults into a three-node cluster.
 //! * `company` uses every feature on one cluster for a simulated quarter.
 //! * `compatibility` reads the stored bytes of every released data format.

@@ -18,7 +18,7 @@ use crate::stage::{self, StageOutcome, cargo, cargo_in, command, is_installed, o
 const PACKAGES: [&str; 3] = ["--locked", "--workspace", "--exclude=benches"];
 
 /// The integration tests of the quick suite.
-const QUICK_TARGETS: [&str; 3] = ["journeys", "compatibility", "api"];
+const QUICK_TARGETS: [&str; 4] = ["journeys", "compatibility", "api", "model"];
 
 /// Tests with this in their names run only if `BATON_FULL` is set, or a filter selects them.
 const LONG_SWEEP: &str = "long_sweep_";

@@ -1,0 +1,81 @@
+//! The faults of Baton that the model would find. Generated scripts avoid them, unless `BATON_MODEL_FAULTS` names them.
+//! When you fix one, delete its entry, and save its script as a regression test.
+
+use crate::model::{Cause, Model};
+use crate::operation::{ClusterOperation, Event, Id, Operation};
+
+#[derive(Clone, Copy)]
+pub(crate) struct KnownFault {
+    name: &'static str,
+    /// Whether the operation can lead to the fault, if it comes next.
+    pub is_shown_by: fn(&Model, Operation) -> bool,
+}
+
+const KNOWN_FAULTS: [KnownFault; 7] = [
+    // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
+    KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
+    // The order gets the rate at the time of the merge: `cart a; order b pot; publish; merge b a`.
+    KnownFault { name: "merge-revalues-order", is_shown_by: merges_order_with_earlier_rate },
+    // Insights keep the whole order: `cart a; cart b; order a tea; refund b tea; merge b a`.
+    KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
+    // The profile's note outlasts the lift: `join a x; bounce x; address a y; lift x; address a x`.
+    KnownFault { name: "lift-misses-profile", is_shown_by: lifts_note_out_of_reach },
+    // Only the address keeps the opt-out: `join a x; backup; address a y; report y; restore-older`.
+    KnownFault { name: "restore-loses-report", is_shown_by: reports_after_backup },
+    // The opt-in no longer yields: `join a x; backup; consent a; withdraw a late 1; restore-supplement`.
+    KnownFault { name: "restore-loses-late-opt-out", is_shown_by: opts_out_late_after_backup },
+    // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
+    KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
+];
+
+impl KnownFault {
+    /// Returns all faults except those in a list of names, which are separated by commas.
+    pub fn all_except(names: &str) -> Vec<Self> {
+        let names: Vec<_> = names.split_terminator(',').collect();
+        for name in &names {
+            assert!(KNOWN_FAULTS.iter().any(|fault| fault.name == *name), "`{name}` is not a known fault");
+        }
+        KNOWN_FAULTS.into_iter().filter(|fault| !names.contains(&fault.name)).collect()
+    }
+}
+
+fn sends_order_of_another_customer(model: &Model, operation: Operation) -> bool {
+    let Some(sent) = model.event_of(operation) else { return false };
+    let Event::Order(order) = sent.event else { return false };
+    let has_order = |id| model.customer(id).ledger.has(order);
+    !has_order(sent.id) && Id::ACCOUNTS.into_iter().any(has_order)
+}
+
+fn merges_order_with_earlier_rate(model: &Model, operation: Operation) -> bool {
+    let has_such_order = |id| model.customer(id).ledger.has_uncounted_order_at_other_rate(model.rate());
+    matches!(operation, Operation::Merge(..)) && Id::ACCOUNTS.into_iter().any(has_such_order)
+}
+
+fn merges_refund_with_its_order(model: &Model, operation: Operation) -> bool {
+    let [a, b] = Id::ACCOUNTS.map(|id| &model.customer(id).ledger);
+    let have_both_entered = a.has_entered() && b.has_entered();
+    matches!(operation, Operation::Merge(..)) && have_both_entered && (a.has_refund_for(b) || b.has_refund_for(a))
+}
+
+/// A lift reaches neither the profile of a former holder, nor a profile in a backup.
+fn lifts_note_out_of_reach(model: &Model, operation: Operation) -> bool {
+    let (Operation::Lift(mailbox) | Operation::Start(mailbox)) = operation else { return false };
+    let has_note = model.list(mailbox).entries.iter().any(|it| matches!(it.cause, Cause::Bounce | Cause::Complaint));
+    has_note && (model.backup().is_some() || model.has_former_holder(mailbox).is_possible())
+}
+
+fn reports_after_backup(model: &Model, operation: Operation) -> bool {
+    matches!(operation, Operation::Report(_)) && model.backup().is_some()
+}
+
+fn opts_out_late_after_backup(model: &Model, operation: Operation) -> bool {
+    let Some(sent) = model.event_of(operation) else { return false };
+    let is_opt_out = matches!(sent.event, Event::Withdraw | Event::Unsubscribe | Event::UnsubscribeAll);
+    is_opt_out && sent.before_step.is_some() && model.backup().is_some()
+}
+
+fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {
+    let Some(backup) = model.backup() else { return false };
+    let is_such_merge = |id| model.primary(id) != backup.primary(id) && model.customer(id).was_erased();
+    operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(is_such_merge)
+}

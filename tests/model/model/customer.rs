@@ -1,0 +1,149 @@
+//! What is known about one customer, and what a merge makes of two.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::ledger::Ledger;
+use super::statement::{Grant, OptIn, OptOut, Proof, Time};
+use super::{Truth, require};
+use crate::operation::{Id, Mailbox};
+
+#[derive(Clone, Default)]
+pub(crate) struct Customer {
+    pub(super) state: State,
+    /// When this id was last erased.
+    pub(super) erased_at: Option<Time>,
+    /// The address at that erasure, and whether the record of this id has it.
+    pub(super) erased_address: Option<(Mailbox, Truth)>,
+    pub(super) address: Option<Mailbox>,
+    pub(super) address_at: Option<Time>,
+    /// When a customer who was merged into this one last stated an address.
+    pub(super) merged_address_at: Option<Time>,
+    pub(super) former: BTreeMap<Mailbox, FormerAddress>,
+    pub(super) opt_outs: Vec<OptOut>,
+    pub(super) opt_ins: Vec<OptIn>,
+    /// The steps whose events the customer has, and which are duplicates from now on.
+    pub(super) events: BTreeSet<usize>,
+    /// When the journey began that is waiting to consent and subscribe.
+    pub(super) welcomed_at: Option<Time>,
+    pub ledger: Ledger,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum State {
+    #[default]
+    Unknown,
+    Living,
+    Alias(Id),
+    Erased,
+    /// Erased, allowed again, and without an event since.
+    Allowed,
+    /// A restore has lost the customer, but replaying their statements may have created them again.
+    Lost,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct FormerAddress {
+    pub was_theirs: Truth,
+    /// When the person gave it up.
+    pub left_at: Time,
+    /// When Baton learned of that.
+    pub known_at: Time,
+    pub is_from_merge: bool,
+}
+
+impl Customer {
+    pub fn was_erased(&self) -> bool {
+        self.erased_at.is_some()
+    }
+
+    /// The newest statement wins, whichever arrives first.
+    pub(super) fn state_address(&mut self, mailbox: Mailbox, at: Time, now: Time) -> Option<()> {
+        let former = FormerAddress { was_theirs: Truth::Yes, left_at: at, known_at: now, is_from_merge: false };
+        if Some(at) < self.address_at {
+            if self.address != Some(mailbox) {
+                self.former.entry(mailbox).or_insert(FormerAddress { was_theirs: Truth::Maybe, ..former });
+            }
+            return Some(());
+        }
+        // The manual does not say which of two merged customers' statements a late one must be newer than.
+        require(Some(at) >= self.merged_address_at)?;
+        self.address_at = Some(at);
+        self.former.extend(self.address.replace(mailbox).map(|old| (old, former)));
+        self.former.remove(&mailbox);
+        Some(())
+    }
+
+    pub(super) fn has_consented(&self) -> Truth {
+        Truth::any(self.opt_ins.iter().filter(|opt_in| opt_in.grant == Grant::Consent).map(|opt_in| opt_in.holds))
+    }
+
+    /// Whether the opt-out holds, and the customer has not reversed it.
+    pub(super) fn is_bound_by(&self, opt_out: &OptOut) -> Truth {
+        opt_out.holds & !opt_out.is_reversed_by(&self.opt_ins)
+    }
+
+    /// An opt-in without a timestamp yields to an opt-out that arrives later, whatever the timestamp of that.
+    pub(super) fn receive(&mut self, mut opt_out: OptOut, now: Time) {
+        if self.opt_outs.iter().any(|known| known.is_same(&opt_out) && known.holds >= opt_out.holds) {
+            return;
+        }
+        let (grant, at) = (opt_out.grant(), opt_out.at);
+        let yields =
+            |it: &OptIn| matches!(it.proof, Proof::Live | Proof::DoubleOptIn(_)) && it.grant == grant && it.at > at;
+        if self.opt_ins.iter().any(yields) {
+            if opt_out.holds.is_certain() {
+                self.opt_outs = self.opt_outs_without_opt_ins();
+                self.opt_ins.retain(|opt_in| !yields(opt_in));
+            }
+            opt_out = opt_out.through("an opt-in that arrived earlier");
+            self.opt_outs.push(OptOut { at: now, ..opt_out.holding(Truth::Maybe) });
+        }
+        self.opt_outs.retain(|known| !known.is_same(&opt_out));
+        self.opt_outs.push(opt_out);
+    }
+
+    /// The opt-outs once opt-ins are gone. One that was reversed may be gone too, or apply again.
+    pub(super) fn opt_outs_without_opt_ins(&self) -> Vec<OptOut> {
+        self.opt_outs.iter().map(|opt_out| opt_out.holding(self.is_bound_by(opt_out) | Truth::Maybe)).collect()
+    }
+
+    pub(super) fn absorb(&mut self, mut other: Self, now: Time) {
+        if self.address.is_none() {
+            self.address = other.address;
+            self.address_at = other.address_at;
+        }
+        self.merged_address_at = self.merged_address_at.max(other.merged_address_at).max(other.address_at);
+        if let Some(given_up) = other.address.filter(|mailbox| Some(*mailbox) != self.address) {
+            let former = FormerAddress { was_theirs: Truth::Yes, left_at: now, known_at: now, is_from_merge: true };
+            other.former.insert(given_up, former);
+            other.forget_double_opt_ins(given_up);
+        }
+        for (mailbox, former) in other.former.into_iter().filter(|(mailbox, _)| Some(*mailbox) != self.address) {
+            self.former.entry(mailbox).and_modify(|known| *known = known.joined(former)).or_insert(former);
+        }
+        self.opt_ins.extend(other.opt_ins);
+        self.opt_outs.extend(other.opt_outs.into_iter().map(|opt_out| opt_out.through("a merge")));
+        self.events.extend(other.events);
+        self.welcomed_at = self.welcomed_at.or(other.welcomed_at);
+        self.ledger.absorb(other.ledger);
+    }
+
+    /// In a merge, a double opt-in counts only for its address. It may have replaced the customer's other opt-ins.
+    fn forget_double_opt_ins(&mut self, given_up: Mailbox) {
+        if self.opt_ins.iter().any(|opt_in| matches!(opt_in.proof, Proof::DoubleOptIn(_))) {
+            self.opt_outs = self.opt_outs_without_opt_ins();
+            self.opt_ins.retain(|opt_in| opt_in.proof != Proof::DoubleOptIn(given_up));
+            for opt_in in &mut self.opt_ins {
+                opt_in.holds = Truth::Maybe;
+            }
+        }
+    }
+}
+
+impl FormerAddress {
+    fn joined(self, other: Self) -> Self {
+        let (was_theirs, left_at) = (self.was_theirs, self.left_at).max((other.was_theirs, other.left_at));
+        let is_from_merge = self.is_from_merge || other.is_from_merge;
+        Self { was_theirs, left_at, known_at: self.known_at.max(other.known_at), is_from_merge }
+    }
+}

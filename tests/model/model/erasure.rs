@@ -1,0 +1,82 @@
+//! What outlasts an erasure. See "Opt-outs after an erasure" in `docs/guides/privacy.md`.
+
+use super::customer::{Customer, State};
+use super::statement::{Cause, OptOut};
+use super::{Model, Truth, require};
+use crate::operation::Id;
+
+impl Model {
+    /// Erases all ids of a customer. Each keeps the person's opt-outs, and the statistics keep their counts.
+    pub(super) fn erase(&mut self, id: Id) -> Option<()> {
+        let id = self.primary(id);
+        let customer = self.customer(id).clone();
+        require(customer.state == State::Living)?;
+        // Only a restore leaves an account beside a subscriber, and it may have lost the claim.
+        require(!id.is_account() || customer.address.is_none_or(|own| !self.holders(own).contains(&own.id())))?;
+
+        let inherit = |entries: Vec<OptOut>| {
+            let personal = entries.into_iter().filter(|entry| entry.cause != Cause::Bounce);
+            personal.map(|entry| {
+                let is_personal = entry.cause != Cause::Erasure && entry.holds.is_certain();
+                let is_kept = is_personal && !entry.is_reversed_by(&customer.opt_ins).is_possible();
+                OptOut { cause: Cause::Inherited, holds: Truth::certain_if(is_kept), ..entry }
+            })
+        };
+        let mut kept = customer.opt_outs_without_opt_ins();
+        kept.extend(inherit(self.entries_at_former_addresses(id)));
+        self.list_for_address(id, &kept);
+        kept.extend(inherit(self.entries_at_address(id)));
+
+        let formers = customer.former.iter().map(|(mailbox, former)| (*mailbox, former.was_theirs));
+        for (mailbox, was_theirs) in formers.chain(customer.address.map(|own| (own, Truth::Yes))) {
+            self.list_mut(mailbox).is_erased = self.list(mailbox).is_erased | was_theirs;
+        }
+        self.erased_revenue += customer.ledger.revenue();
+        for erased in self.ids_of(id) {
+            self.customers[erased as usize] = Customer {
+                state: State::Erased,
+                erased_at: Some(self.now()),
+                erased_address: customer.address.map(|own| (own, Truth::certain_if(erased == id))),
+                opt_outs: kept.iter().map(|opt_out| opt_out.clone().through("an erasure")).collect(),
+                ..Customer::default()
+            };
+            for record in &mut self.list {
+                record.recipients.retain(|(_, recipient)| *recipient != erased);
+            }
+        }
+        Some(())
+    }
+
+    pub(super) fn allow(&mut self, id: Id) -> Option<()> {
+        let customer = self.customer_mut(id);
+        require(customer.state == State::Erased)?;
+        customer.state = State::Allowed;
+        Some(())
+    }
+
+    /// It is kept for the id, and listed for the last address even if that is shared.
+    pub(super) fn opt_out_after_erasure(&mut self, id: Id, opt_out: &OptOut) {
+        let opt_out = opt_out.clone().through("its arrival after an erasure");
+        if let Some((mailbox, is_recorded)) = self.customer(id).erased_address {
+            let entry = OptOut { cause: Cause::Erasure, ..opt_out.holding(opt_out.holds & is_recorded) };
+            self.add_entry(mailbox, entry.through("the list"));
+        }
+        self.opt_out(id, &opt_out);
+    }
+
+    /// Lists a customer's opt-outs for their address, unless another customer with that address has opted in. An entry
+    /// may have the time of its opt-out, or that of the erasure.
+    fn list_for_address(&mut self, id: Id, opt_outs: &[OptOut]) {
+        let Some(mailbox) = self.customer(id).address else { return };
+        let others = self.holders(mailbox).into_iter().filter(|other| *other != id);
+        let is_alone = others.map(|other| self.customer(other)).all(|other| other.opt_ins.is_empty());
+        for opt_out in opt_outs {
+            let holds = opt_out.holds & Truth::certain_if(is_alone);
+            let entry = OptOut { cause: Cause::Erasure, ..opt_out.holding(holds) };
+            self.add_entry(mailbox, entry.through("an erasure").through("the list"));
+        }
+        if !opt_outs.is_empty() {
+            self.add_entry(mailbox, self.new_opt_out(Cause::Erasure).holding(Truth::Maybe));
+        }
+    }
+}

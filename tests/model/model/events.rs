@@ -1,0 +1,150 @@
+//! What events do. See `docs/reference/events.md`.
+
+use super::customer::State;
+use super::statement::{Cause, Grant, OptIn, OptOut, Proof, Time};
+use super::{Model, Truth, require};
+use crate::operation::{Event, Id, Mailbox, Operation};
+
+#[derive(Clone, Copy)]
+pub(crate) struct SentEvent {
+    pub id: Id,
+    pub event: Event,
+    /// The step that first sent it, which is its message id.
+    pub step: usize,
+    /// Its timestamp is just before this step.
+    pub before_step: Option<usize>,
+}
+
+impl Model {
+    /// Returns the event that an operation sends, if it comes next.
+    pub fn event_of(&self, operation: Operation) -> Option<SentEvent> {
+        match operation {
+            Operation::Send { id, event, late } => {
+                require(late.is_none_or(|steps| steps <= self.step))?;
+                Some(SentEvent { id, event, step: self.step, before_step: late.map(|steps| self.step - steps) })
+            }
+            Operation::Repeat(distance) => self.sent.iter().rev().nth(distance - 1).copied(),
+            _ => None,
+        }
+    }
+
+    pub(super) fn send(&mut self, operation: Operation) -> Option<()> {
+        let sent = self.event_of(operation)?;
+        if sent.step == self.step {
+            self.sent.push(sent);
+        }
+        let at = sent.before_step.map_or(self.now(), |step| Time::just_before(step, sent.step));
+        let customer = self.customer(sent.id);
+        let is_before_erasure = Some(at) < customer.erased_at;
+        match customer.state {
+            State::Living => {}
+            // Only Baton creates a customer whose id is an address.
+            _ if !sent.id.is_account() => return None,
+            State::Lost if is_before_erasure => return None,
+            State::Erased => return self.reject(sent, at, Truth::Yes),
+            State::Allowed if is_before_erasure => return self.reject(sent, at, Truth::Maybe),
+            _ => self.customer_mut(sent.id).state = State::Living,
+        }
+        let is_new = self.customer_mut(sent.id).events.insert(sent.step);
+        if is_new { self.accept(sent, at) } else { Some(()) }
+    }
+
+    /// Gives the customer an address. If a subscriber has it, that is a claim, and merges them.
+    pub(super) fn state_address(&mut self, id: Id, mailbox: Mailbox, at: Time) -> Option<()> {
+        let now = self.now();
+        let is_shared = self.holders(mailbox).contains(&self.primary(id));
+        self.customer_mut(id).state_address(mailbox, at, now)?;
+        if self.customer(id).address == Some(mailbox) && self.holders(mailbox).contains(&mailbox.id()) {
+            // Only a restore leaves an account beside a subscriber, and it may have lost the claim.
+            require(!is_shared)?;
+            self.merge(mailbox.id(), self.primary(id));
+        }
+        Some(())
+    }
+
+    /// A subscription also lifts the unsubscribes at the customer's current address.
+    pub(super) fn opt_in(&mut self, id: Id, grants: &[Grant], proof: Proof, at: Time, holds: Truth) {
+        for &grant in grants {
+            let opt_in = OptIn { grant, proof, at, holds, step: self.step };
+            self.customer_mut(id).opt_ins.push(opt_in);
+            if let Some(mailbox) = self.customer(id).address {
+                let holds = holds & Truth::certain_if(proof != Proof::JourneyStep);
+                self.list_mut(mailbox).opt_ins.push(OptIn { holds, ..opt_in });
+            }
+        }
+    }
+
+    /// An imported opt-in applies only if there is no opt-out, which may include one that was reversed.
+    pub(super) fn import_opt_in(&mut self, id: Id, holds: Truth) {
+        let customer = self.customer(id);
+        let mut mailboxes = customer.address.iter().chain(customer.former.keys());
+        let is_clear = customer.opt_outs.is_empty() && mailboxes.all(|mailbox| self.list(*mailbox).entries.is_empty());
+        self.opt_in(id, Grant::BOTH, Proof::Import, self.now(), holds & Truth::certain_if(is_clear));
+    }
+
+    /// An opt-out that arrives now.
+    pub(super) fn new_opt_out(&self, cause: Cause) -> OptOut {
+        OptOut { cause, at: self.now(), holds: Truth::Yes, step: self.step, via: Vec::new() }
+    }
+
+    /// An opt-out under an id applies to that customer, and to the subscribers at their addresses.
+    pub(super) fn opt_out(&mut self, id: Id, opt_out: &OptOut) {
+        let now = self.now();
+        self.customer_mut(id).receive(opt_out.clone(), now);
+        let stored = self.customer(id).opt_outs.iter().find(|known| known.is_same(opt_out));
+        let is_bound = Truth::any(stored.map(|stored| self.customer(id).is_bound_by(stored)));
+        for (subscriber, is_reached) in self.subscribers_of(id) {
+            let holds = (is_reached & is_bound) | Truth::Maybe;
+            self.customer_mut(subscriber).receive(opt_out.holding(holds).through("a subscriber's address"), now);
+        }
+    }
+
+    fn accept(&mut self, sent: SentEvent, at: Time) -> Option<()> {
+        let SentEvent { id, event, before_step, .. } = sent;
+        let proof = if before_step.is_some() { Proof::Dated } else { Proof::Live };
+        let rate = self.rate();
+        match event {
+            Event::Address(mailbox) => self.state_address(id, mailbox, at)?,
+            Event::Join(mailbox) => {
+                self.state_address(id, mailbox, at)?;
+                self.opt_in(id, &[Grant::Consent], proof, at, Truth::Yes);
+            }
+            Event::Consent => self.opt_in(id, &[Grant::Consent], proof, at, Truth::Yes),
+            Event::Subscribe => self.opt_in(id, &[Grant::Subscription], proof, at, Truth::Yes),
+            Event::OptIn => self.opt_in(id, Grant::BOTH, proof, at, Truth::Yes),
+            Event::HistoricalOptIn => self.import_opt_in(id, Truth::Yes),
+            Event::Withdraw | Event::Unsubscribe | Event::UnsubscribeAll => {
+                self.opt_out(id, &OptOut { at, ..self.new_opt_out(cause_of(event)?) });
+            }
+            Event::Welcome => {
+                require(self.customers.iter().all(|customer| customer.welcomed_at.is_none()))?;
+                self.customer_mut(id).welcomed_at = Some(at);
+            }
+            Event::Ship => {
+                let welcomed_at = self.customer_mut(id).welcomed_at.take()?;
+                self.opt_in(id, Grant::BOTH, Proof::JourneyStep, welcomed_at, Truth::Yes);
+            }
+            Event::Cart => self.customer_mut(id).ledger.enter(at),
+            Event::Order(order) => self.customer_mut(id).ledger.order(order, at, rate),
+            Event::Refund(order) => self.customer_mut(id).ledger.refund(order),
+        }
+        Some(())
+    }
+
+    /// The event of an erased customer has no effect, unless it is an opt-out.
+    fn reject(&mut self, sent: SentEvent, at: Time, is_kept: Truth) -> Option<()> {
+        require(!matches!(sent.event, Event::Welcome | Event::Ship))?;
+        if let Some(cause) = cause_of(sent.event) {
+            self.opt_out_after_erasure(sent.id, &OptOut { at, ..self.new_opt_out(cause).holding(is_kept) });
+        }
+        Some(())
+    }
+}
+
+fn cause_of(event: Event) -> Option<Cause> {
+    match event {
+        Event::Withdraw => Some(Cause::Withdrawal),
+        Event::Unsubscribe | Event::UnsubscribeAll => Some(Cause::Unsubscribe),
+        _ => None,
+    }
+}

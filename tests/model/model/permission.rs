@@ -1,0 +1,142 @@
+//! Which messages arrive. See "What stops a message" in `docs/guides/suppression-list.md`.
+
+use std::fmt::{self, Display};
+
+use super::customer::State;
+use super::statement::{Cause, OptOut};
+use super::{Model, Truth};
+use crate::operation::{Id, Mailbox};
+
+/// After each operation, all customers are sent both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MessageKind {
+    /// Marketing, which needs a consent, and whose topic is subscribed by default.
+    Newsletter,
+    /// A service message without a topic, which only a ban on the address stops.
+    Notice,
+}
+
+/// Whether a message arrives. One without a verdict must not.
+#[derive(Clone)]
+pub(crate) struct Verdict {
+    pub kind: MessageKind,
+    pub customer: Id,
+    pub mailbox: Mailbox,
+    pub arrives: Truth,
+    /// The opt-outs that stop it, or may. A newsletter without any consent has none.
+    pub obstacles: Vec<OptOut>,
+}
+
+impl Model {
+    pub(super) fn judge(&self) -> Vec<Verdict> {
+        let mut verdicts = Vec::new();
+        for id in self.living() {
+            let customer = self.customer(id);
+            let Some(mailbox) = customer.address else { continue };
+            let verdict = |kind, is_wanted: Truth, mut obstacles: Vec<OptOut>| {
+                obstacles.retain(|obstacle| is_wanted.is_possible() && obstacle.holds.is_possible());
+                let arrives = is_wanted & !Truth::any(obstacles.iter().map(|obstacle| obstacle.holds));
+                Verdict { kind, customer: id, mailbox, arrives, obstacles }
+            };
+            let listed = self.entries_at_address(id);
+            let bans = listed.iter().filter(|entry| entry.cause.is_ban()).cloned().collect();
+            verdicts.push(verdict(MessageKind::Notice, Truth::Yes, bans));
+
+            let own = customer.opt_outs.iter().map(|opt_out| opt_out.holding(customer.is_bound_by(opt_out)));
+            let all = own.chain(listed).chain(self.entries_at_former_addresses(id)).collect();
+            verdicts.push(verdict(MessageKind::Newsletter, customer.has_consented(), all));
+        }
+        verdicts
+    }
+
+    /// The entries that apply to whoever has the address. An opt-in from another address may reverse an unsubscribe.
+    pub(super) fn entries_at_address(&self, id: Id) -> Vec<OptOut> {
+        let customer = self.customer(id);
+        let Some(record) = customer.address.map(|mailbox| self.list(mailbox)) else { return Vec::new() };
+        let applying = |entry: &OptOut| {
+            let is_untouched = entry.cause.is_ban() || !entry.is_reversed_by(&customer.opt_ins).is_possible();
+            entry.holding(record.is_active(entry) & Truth::certain_if(is_untouched))
+        };
+        record.entries.iter().map(applying).collect()
+    }
+
+    /// The entries that follow the person. Their own subscription reverses them. Another holder's may, and so may a lift
+    /// at their current address.
+    pub(super) fn entries_at_former_addresses(&self, id: Id) -> Vec<OptOut> {
+        let customer = self.customer(id);
+        let current = customer.address.map(|mailbox| self.list(mailbox));
+        let mut following = Vec::new();
+        for (mailbox, former) in &customer.former {
+            let record = self.list(*mailbox);
+            for entry in record.entries.iter().filter(|entry| entry.cause != Cause::Bounce) {
+                let names_them =
+                    |(step, recipient): &(usize, Id)| *step == entry.step && self.primary(*recipient) == id;
+                // An erasure may list an opt-out with a later time.
+                let is_earlier = entry.at < former.left_at && entry.cause != Cause::Erasure;
+                let is_theirs = is_earlier || record.recipients.iter().any(names_them);
+                if !is_theirs && entry.at > former.known_at && !former.is_from_merge && record.recipients.is_empty() {
+                    continue;
+                }
+                let is_untouched = current.is_none_or(|current| {
+                    !entry.is_reversed_by(&current.opt_ins).is_possible() && current.lifted_at < Some(entry.at)
+                });
+                let holds = former.was_theirs
+                    & Truth::certain_if(is_theirs && is_untouched && record.is_active(entry).is_certain())
+                    & !entry.is_reversed_by(&customer.opt_ins);
+                following.push(entry.holding(holds).through("a change of address"));
+            }
+        }
+        following
+    }
+
+    /// The other customers who stand for one of an account's addresses, and whether its opt-outs reach them. One who
+    /// opted in after the person gave up the address is someone else.
+    pub(super) fn subscribers_of(&self, id: Id) -> Vec<(Id, Truth)> {
+        let customer = self.customer(id);
+        let reach = |mailbox: Mailbox| {
+            let other = self.customer(mailbox.id());
+            let is_subscriber = other.state == State::Living && other.address == Some(mailbox);
+            if !is_subscriber || self.primary(mailbox.id()) == self.primary(id) {
+                return None;
+            }
+            if customer.address == Some(mailbox) {
+                return Some((mailbox.id(), Truth::Yes));
+            }
+            let former = customer.former.get(&mailbox)?;
+            let is_same_person = other.opt_ins.iter().all(|opt_in| opt_in.at < former.left_at);
+            Some((mailbox.id(), former.was_theirs & Truth::certain_if(is_same_person)))
+        };
+        Mailbox::ALL.into_iter().filter_map(reach).collect()
+    }
+
+    /// The manual does not say whether an opt-out reaches someone who became such a subscriber after it.
+    pub(super) fn doubt_subscribers(&mut self) {
+        let now = self.now();
+        for id in Id::ACCOUNTS {
+            for (subscriber, _) in self.subscribers_of(id) {
+                for opt_out in self.customer(id).opt_outs.clone() {
+                    self.customer_mut(subscriber).receive(opt_out.holding(Truth::Maybe), now);
+                }
+            }
+        }
+    }
+}
+
+impl Display for Verdict {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, customer, mailbox, arrives, obstacles } = self;
+        let verb = match arrives {
+            Truth::Yes => "must",
+            Truth::Maybe => "may",
+            Truth::No => "must not",
+        };
+        write!(formatter, "the {kind:?} of customer {customer:?} {verb} arrive at mailbox {mailbox:?}")?;
+        if let Some(OptOut { step, via, .. }) = obstacles.iter().find(|obstacle| obstacle.holds.is_certain()) {
+            write!(formatter, ", because of step {}", step + 1)?;
+            if !via.is_empty() {
+                write!(formatter, " (through {})", via.join(", "))?;
+            }
+        }
+        Ok(())
+    }
+}
