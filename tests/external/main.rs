@@ -23,6 +23,7 @@ mod released_arms;
 mod released_binary;
 mod released_export;
 mod released_histories;
+mod released_in_format_9;
 mod released_nodes;
 mod s3_server;
 mod segment_libraries;
@@ -67,7 +68,7 @@ type CaseFuture = Pin<Box<dyn Future<Output = Result<String, Skipped>>>>;
 /// A test's name and function, which returns a summary line. It fails by panicking.
 type Case = (&'static str, fn() -> CaseFuture);
 
-/// The cases that always run in CI. `.config/nextest.toml` and `.ci/run` schedule them by their prefixes.
+/// The cases that need no data set. `.config/nextest.toml` and the sample of `cargo xtask` know them by their prefixes.
 const CASES: &[Case] = &[
     ("a_full_disk_is_refused_in_time_and_loses_nothing", || Box::pin(disk_full::a_full_disk_is_refused_in_time())),
     ("leader_low_on_space_transfers_leadership", || {
@@ -130,6 +131,12 @@ const CASES: &[Case] = &[
     ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
     ("last_release::rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
     ("last_release::a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
+    ("last_release::a_node_refuses_to_run_beside_nodes_of_format_9", || {
+        Box::pin(released_in_format_9::one_upgraded_node_refuses())
+    }),
+    ("last_release::a_stopped_cluster_of_format_9_waits_for_its_last_node", || {
+        Box::pin(released_in_format_9::all_nodes_are_upgraded_together())
+    }),
     ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
     ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
     ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),

@@ -29,8 +29,7 @@ const FORMS: [(f64, &str); 7] = [
 ];
 
 pub(crate) async fn they_are_the_same() -> Result<String, Skipped> {
-    let directory = tempfile::tempdir().unwrap();
-    let released = released_binary(directory.path())?;
+    let released = released_binary()?;
     let (then, now) = tokio::join!(arms(released), arms(baton().into()));
     assert_eq!(then, now);
     let different = now.iter().map(Value::to_string).collect::<BTreeSet<_>>().len();

@@ -2,21 +2,57 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+
+use tempfile::TempDir;
+use tests::binary::baton;
 
 use crate::Skipped;
 
-/// Writes a script that runs the release, without the suite's setting that 0.3.0 would refuse as unknown.
-pub(crate) fn released_binary(directory: &Path) -> Result<PathBuf, Skipped> {
-    let binary = std::env::var("BATON_RELEASED")
-        .map_err(|_| Skipped("BATON_RELEASED names no binary; `.ci/build-release` builds one".to_owned()))?;
-    let script = format!("unset BATON__STORAGE__BACKGROUND_NICE\nexec '{binary}' \"$@\"");
-    Ok(write_script(directory.join("released"), &script))
+pub(crate) fn released_binary() -> Result<PathBuf, Skipped> {
+    std::env::var_os("BATON_RELEASED")
+        .map(PathBuf::from)
+        .ok_or_else(|| Skipped("BATON_RELEASED names no binary; `.ci/build-release` builds one".to_owned()))
 }
 
-/// Writes an executable shell script, and returns its path.
-pub(crate) fn write_script(path: PathBuf, commands: &str) -> PathBuf {
-    fs::write(&path, format!("#!/bin/sh\n{commands}\n")).unwrap();
-    fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
-    path
+/// The program of a cluster of three nodes. It runs the current build for upgraded nodes, and else the release.
+pub(crate) struct Launcher {
+    directory: TempDir,
+}
+
+impl Launcher {
+    /// `variables` are assignments in the shell's syntax, which only the release gets.
+    pub(crate) fn new(variables: &str) -> Result<Self, Skipped> {
+        let released = released_binary()?;
+        let launcher = Self { directory: tempfile::tempdir().unwrap() };
+        let script = format!(
+            "#!/bin/sh\nfor number in 1 2 3; do\n  case \"$*\" in *node-$number.toml*)\n    \
+             [ ! -e '{directory}/upgraded-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\n\
+             {variables} exec '{released}' \"$@\"\n",
+            directory = launcher.directory.path().display(),
+            today = baton().display(),
+            released = released.display(),
+        );
+        fs::write(launcher.path(), script).unwrap();
+        fs::set_permissions(launcher.path(), Permissions::from_mode(0o755)).unwrap();
+        Ok(launcher)
+    }
+
+    pub(crate) fn path(&self) -> PathBuf {
+        self.directory.path().join("baton")
+    }
+
+    /// The node runs the current build from its next start.
+    pub(crate) fn upgrade(&self, number: usize) {
+        fs::write(self.marker(number), "").unwrap();
+    }
+
+    /// The node runs the release again from its next start.
+    pub(crate) fn roll_back(&self, number: usize) {
+        fs::remove_file(self.marker(number)).unwrap();
+    }
+
+    fn marker(&self, number: usize) -> PathBuf {
+        self.directory.path().join(format!("upgraded-{number}"))
+    }
 }

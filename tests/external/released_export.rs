@@ -9,7 +9,7 @@ use crate::{Skipped, shell};
 
 pub(crate) async fn it_continues() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
-    let released = released_binary(directory.path())?;
+    let released = released_binary()?;
     let node = NodeProcess::start().await;
     let caller = TestCaller::new(node.endpoint().to_owned());
     let export = format!("export {}/export -o json", directory.path().display());

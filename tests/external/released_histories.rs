@@ -1,5 +1,4 @@
-//! A history that the release in `BATON_RELEASED` decided replays to the same decisions, although today's rules differ.
-//! Its lists are indexed, and its subscribers are recognised.
+//! A history that the release in `BATON_RELEASED` decided replays to the same decisions.
 
 use std::time::Duration;
 
@@ -31,18 +30,12 @@ const DOCUMENTS: &str = "
 pub(crate) async fn they_replay() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     let binary = directory.path().join("running");
-    std::os::unix::fs::symlink(released_binary(directory.path())?, &binary).unwrap();
+    std::os::unix::fs::symlink(released_binary()?, &binary).unwrap();
     let mut cluster = LocalCluster::start(LocalClusterConfig { shard_count: 1, ..LocalClusterConfig::new(&binary, 1) })
         .await
         .unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());
     caller.apply(DOCUMENTS).await;
-    caller.run(r#"event send ada --trait lists=["old"]"#).await;
-    let contacts = json!({"contacts": [{"email": "ben@x.org"}, {"email": "real@x.org"}], "name": "list", "by": "sam"});
-    caller.post("/baton.v1.ContactService/Import", &contacts.to_string()).await;
-    for event in ["ben --trait email=ben@x.org", "other --trait email=real@x.org", "real@x.org Visited"] {
-        caller.run(&format!("event send {event}")).await;
-    }
     let decided = send_out_of_order(&caller, "before").await;
 
     let node = cluster.node_mut(1);
@@ -51,18 +44,9 @@ pub(crate) async fn they_replay() -> Result<String, Skipped> {
     std::os::unix::fs::symlink(tests::binary::baton(), &binary).unwrap();
     node.start().unwrap();
     node.wait_until_ready(Duration::from_mins(1)).await.unwrap();
-    let members = async || caller.post("/baton.v1.CustomerService/ListMembers", r#"{"list": "old"}"#).await.body;
-    eventually("the old list is indexed", async || members().await.contains("ada").then_some(())).await;
-
-    let merged = caller.run("customer merge --subscribers").await;
-    assert!(merged.contains("ben@x.org") && merged.contains("merged 1 of 1"), "{merged}");
 
     let replayed = send_out_of_order(&caller, "after").await;
     assert_eq!(replayed[..decided.len()], decided);
-    let mentions = |decisions: &[Value], text: &str| decisions.iter().any(|it| it.to_string().contains(text));
-    for reason in ["superseded", "is older than"] {
-        assert!(!mentions(&decided, reason) && mentions(&replayed, reason), "{reason}");
-    }
     Ok(format!("{} decisions are unchanged", decided.len()))
 }
 

@@ -2,7 +2,6 @@
 //! under load.
 
 use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
@@ -10,14 +9,13 @@ use baton_local_cluster::{LocalCluster, LocalClusterConfig, LocalNode};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::binary::baton;
 use tests::caller::TestCaller;
 use tests::events::identify;
 use tests::waiting::eventually;
 use tokio::sync::watch;
 
 use crate::Skipped;
-use crate::released_binary::{released_binary, write_script};
+use crate::released_binary::Launcher;
 
 /// Customers, each of whom gets an event in each round.
 const CUSTOMERS: usize = 60;
@@ -29,10 +27,8 @@ const FAILED_TRANSFERS_MAX: usize = 2;
 const READY_MAX: Duration = Duration::from_mins(1);
 
 pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped> {
-    let directory = tempfile::tempdir().unwrap();
-    let released = released_binary(directory.path())?;
-    let config = LocalClusterConfig::new(write_launcher(directory.path(), &released), 3);
-    let mut cluster = LocalCluster::start(config).await.unwrap();
+    let launcher = Launcher::new("")?;
+    let mut cluster = LocalCluster::start(LocalClusterConfig::new(launcher.path(), 3)).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let mut round = 0;
     let operator = TestCaller::new(cluster.endpoints().join(","));
@@ -50,7 +46,7 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     let mut transfers = 0;
     for number in 1..=3 {
         exchange_leadership(&operator, &cluster, number).await;
-        fs::write(directory.path().join(format!("replaced-{number}")), "").unwrap();
+        launcher.upgrade(number);
         transfers += stop_gracefully(&mut cluster, number).await;
         send_round(&client, &mut round).await;
         cluster.node_mut(number).start().unwrap();
@@ -65,7 +61,6 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
     }
     assert!(transfers > 0, "no released node transferred a shard before it stopped");
     check_upgraded_shutdown(&operator, &mut cluster).await;
-    eventually("the list exists", async || operator.try_run("suppression list").await.ok()).await;
     stop.send_replace(true);
     let opt_outs = load.await.unwrap();
     check_load(&operator, opt_outs).await;
@@ -94,8 +89,7 @@ async fn check_upgraded_shutdown(operator: &TestCaller, cluster: &mut LocalClust
 }
 
 /// Transfers a shard from a node to the previous one and back, which covers both directions between versions.
-///
-/// Afterwards the node has a shard and a successor. A node of 0.3.0 does not wait for a successor when it stops.
+/// Afterwards the node has a shard to transfer when it stops.
 async fn exchange_leadership(operator: &TestCaller, cluster: &LocalCluster, number: usize) {
     let previous = if number == 1 { 3 } else { number - 1 };
     for leader in [number, previous, number] {
@@ -185,17 +179,4 @@ async fn send_round(client: &Client, round: &mut usize) {
 
 fn name(customer: usize) -> String {
     format!("customer-{customer}")
-}
-
-/// Writes a script that runs the current build for upgraded nodes, and the release for the others.
-fn write_launcher(directory: &Path, released: &Path) -> std::path::PathBuf {
-    let path = directory.join("baton");
-    let released = released.display();
-    let today = baton().display();
-    let directory = directory.display();
-    let script = format!(
-        "for number in 1 2 3; do\n  case \"$*\" in *node-$number.toml*)\n    \
-         [ ! -e '{directory}/replaced-'$number ] || exec '{today}' \"$@\";;\n  esac\ndone\nexec '{released}' \"$@\""
-    );
-    write_script(path, &script)
 }
