@@ -5,6 +5,10 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 mkdir -p target
 
+# These scripts compile each crate once, which takes the least CPU in one unit and without incremental state. The
+# profile gives dependencies the same settings, so their builds are shared with other commands.
+export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1
+
 say() { printf 'ci: %s\n' "$*"; }
 fail() {
     printf 'ci: %s\n' "$*" >&2

@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       full:
-        description: Also run the long sweeps and count instructions
+        description: Run the full tier, which has every test
         type: boolean
         default: false
 
@@ -15,13 +15,13 @@ permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   verify:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 180 || 90 }}
+    timeout-minutes: ${{ inputs.full && 240 || 90 }}
     # `.ci/run` installs servers only as root in a container. The tests of full disks mount file systems, and `--init`
     # reaps the processes that tests kill.
     container:
@@ -43,5 +43,5 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/baton-ci
-          key: ci-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.ci/*') }}
+          key: ci-${{ inputs.full && 'full' || 'default' }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.ci/*') }}
       - run: .ci/run

@@ -328,7 +328,7 @@ async fn check_data_directory(format: u32) {
     check_later_messages(&node, &answers).await;
 }
 
-/// Starts an empty node with the configuration and the clock of a release, and optionally with another number of shards.
+/// Starts an empty node with the configuration and the clock of a release, optionally with another number of shards.
 async fn empty_node(released: &TempDir, shard_count: Option<u32>) -> NodeProcess {
     let directory = NodeProcess::directory();
     let mut config: toml::Table = std::fs::read_to_string(released.path().join("node.toml")).unwrap().parse().unwrap();

@@ -27,7 +27,7 @@ const EVENT_MAPPING: &str =
 
 async fn start_broker(kind: TestBrokerKind, stream: stream::Config) -> Result<BrokerProcess, Skipped> {
     if kind == TestBrokerKind::Kafka && !cfg!(feature = "kafka") {
-        return Err(Skipped("it needs `--features kafka`".to_owned()));
+        return Err(Skipped("it needs `--features kafka`, which `cargo xtask` passes if BATON_FULL is set".to_owned()));
     }
     BrokerProcess::start(kind, stream).await.map_err(Skipped)
 }

@@ -30,7 +30,7 @@ labels:
 /// Another `pooling` gives other embeddings under the same name.
 pub(crate) async fn serve(address: SocketAddr, pooling: &str) -> Result<Child, Skipped> {
     let model = std::env::var("BATON_EMBEDDING_MODEL")
-        .map_err(|_| Skipped("BATON_EMBEDDING_MODEL names no model; `.ci/run` installs one".to_owned()))?;
+        .map_err(|_| Skipped("BATON_EMBEDDING_MODEL names no model; `BATON_FULL=1 .ci/run` installs one".to_owned()))?;
     let mut command = Command::new("llama-server");
     command.args(["--model", &model, "--embeddings", "--pooling", pooling, "--threads", "1"]);
     command.args(["--host", &address.ip().to_string(), "--port", &address.port().to_string()]);

@@ -32,13 +32,13 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Run the unit, journey, compatibility and API tests
+    /// Run the unit, journey, compatibility, API and model-based tests
     Test(suite::TestOptions),
     /// Check the format, lints, project rules, dependencies and client packages
     Lint,
-    /// Run all checks and tests without changing any file
+    /// Run the checks and tests that must pass before a merge, without changing any file
     ///
-    /// Set `BATON_FULL=1` to include the long sweeps and the instruction counts.
+    /// Set `BATON_FULL=1` for the full tier: every test, the Kafka build and the instruction counts.
     Verify,
     /// Format the sources and apply the fixes that lints suggest
     Fix,

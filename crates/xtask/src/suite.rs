@@ -2,16 +2,21 @@
 //!
 //! Both reuse the build of `cargo run`. Cargo chooses the features of dependencies from the selected packages, so they
 //! always select [`PACKAGES`], which gives the same features as the binary alone.
+//!
+//! The [`Tier`] decides how much of the suites runs. The full tier runs every test.
 
+mod sample;
 #[cfg(test)]
 mod tests;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::Context as _;
 use serde_json::Value;
 
+use self::sample::Sample;
 use crate::stage::{self, StageOutcome, cargo, cargo_in, command, is_installed, output, summarize, timed};
 
 /// The benchmarks have no tests.
@@ -20,7 +25,7 @@ const PACKAGES: [&str; 3] = ["--locked", "--workspace", "--exclude=benches"];
 /// The integration tests of the quick suite.
 const QUICK_TARGETS: [&str; 4] = ["journeys", "compatibility", "api", "model"];
 
-/// Tests with this in their names run only if `BATON_FULL` is set, or a filter selects them.
+/// Tests with this in their names run only in the full tier, or if a filter selects them.
 const LONG_SWEEP: &str = "long_sweep_";
 
 /// API tests spend most of their time waiting. `.config/nextest.toml` counts its slots the same way.
@@ -29,20 +34,17 @@ const THREADS_PER_CORE: usize = 3;
 const LEFT_OUT: &str = "\
 Not run: the company, cluster, memory limit and external tests, the format check, the lints, the Kafka build and the
 Python and TypeScript clients. CONTRIBUTING.md lists the tools that they need. To run them:
-  cargo xtask lint
-  cargo xtask test --slow
-The tests include the long sweeps only if you set BATON_FULL=1.";
+  .ci/run                 # the checks of every change, with a sample of the cluster and browser tests
+  BATON_FULL=1 .ci/run    # everything, including the long sweeps";
 
 #[derive(Default, clap::Args)]
 pub struct TestOptions {
     /// Run only the tests whose names contain this string
     filter: Option<String>,
-    /// Run the company, cluster, memory limit and external tests instead
+    /// Run the company, cluster, memory limit and external tests instead: all with `BATON_FULL=1`, those that the
+    /// filter selects, or else the upgrade tests and a sample
     #[arg(long)]
     slow: bool,
-    /// Leave out the tests whose names contain this string
-    #[arg(long, value_name = "FILTER")]
-    skip: Vec<String>,
     /// Build the tests without running them
     #[arg(long)]
     no_run: bool,
@@ -52,8 +54,32 @@ pub struct TestOptions {
 pub enum Suite {
     /// The unit tests, the doc tests and [`QUICK_TARGETS`]. They need only the tools that build Baton.
     Quick,
-    /// All other test targets, against a binary with Kafka support.
+    /// All other test targets.
     Slow,
+}
+
+/// How much is checked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Tier {
+    /// For every change: the lints, the quick suite, and a [`Sample`] of the slow suite.
+    Default,
+    /// With `BATON_FULL`: also the rest of the slow suite, the long sweeps, Kafka and the instruction counts.
+    Full,
+}
+
+impl Tier {
+    /// The tier that the environment chooses.
+    pub fn current() -> Self {
+        if std::env::var_os("BATON_FULL").is_some_and(|value| !value.is_empty()) { Self::Full } else { Self::Default }
+    }
+
+    /// Cargo's options for the lints and the slow suite. The only feature is `kafka`, which compiles librdkafka.
+    pub fn features(self) -> &'static [&'static str] {
+        match self {
+            Self::Default => &[],
+            Self::Full => &["--all-features"],
+        }
+    }
 }
 
 /// `cargo xtask test`. Returns whether every test passed.
@@ -69,36 +95,41 @@ pub fn test(root: &Path, options: &TestOptions) -> anyhow::Result<bool> {
 impl Suite {
     /// Builds the binary and the tests, and runs those that `options` select.
     pub fn run(self, root: &Path, options: &TestOptions) -> anyhow::Result<Vec<StageOutcome>> {
-        let build = cargo(root, &[&["build", "--locked"], self.features()].concat())?;
+        let tier = Tier::current();
+        let build = cargo(root, &[&["build", "--locked"], self.features(tier)].concat())?;
         if !build.passed {
             return Ok(vec![build]);
         }
 
-        let targets = self.targets(root)?;
+        let is_narrowed = tier == Tier::Default && options.filter.is_none();
+        let sample = (is_narrowed && matches!(self, Self::Slow)).then(|| Sample::current(root)).transpose()?;
+        let targets = if sample.is_some() { Sample::TARGETS.map(str::to_owned).into() } else { self.targets(root)? };
         let threads = format!("--test-threads={}", std::thread::available_parallelism()?.get() * THREADS_PER_CORE);
         let uses_nextest = !options.no_run && is_installed(root, "nextest");
         let mut arguments = if uses_nextest { vec!["nextest", "run"] } else { vec!["test"] };
-        arguments.extend([&PACKAGES, self.features()].concat());
+        arguments.extend([&PACKAGES, self.features(tier)].concat());
         arguments.extend(targets.iter().map(String::as_str));
         arguments.push(if options.no_run { "--no-run" } else { "--no-fail-fast" });
         arguments.extend(options.filter.as_deref());
         arguments.extend(if uses_nextest { [threads.as_str(), "--"] } else { ["--", threads.as_str()] });
-        arguments.extend(options.skip.iter().flat_map(|filter| ["--skip", filter]));
-        if options.filter.is_none() && !is_full() {
-            arguments.extend(["--skip", LONG_SWEEP]);
-        }
 
-        let mut runner = cargo_in(root);
+        let mut runner = cargo_for_tests(root);
         // Without `BATON_BINARY`, each test process would ask Cargo whether the binary is up to date.
         runner.args(&arguments).env("BATON_BINARY", self.keep_binary()?);
         if let Self::Slow = self {
             // Otherwise the load of one test would starve the scans and scrubs of another.
             runner.env("BATON__STORAGE__BACKGROUND_NICE", "0");
         }
-        if std::env::var_os("RUSTC_WRAPPER").is_none() {
-            runner.env("RUSTC_WRAPPER", root.join(".cargo/rustc-for-tests"));
-        }
-        let mut outcomes = vec![build, timed(command(&arguments), || stage::run(&mut runner))?];
+        let tests = match sample {
+            Some(sample) if !options.no_run => {
+                timed(sample.command(), || stage::run(runner.args(sample.runner_options(root)?)))?
+            }
+            _ => {
+                let skipped: &[&str] = if is_narrowed { &["--skip", LONG_SWEEP] } else { &[] };
+                timed(command(&[&arguments, skipped].concat()), || stage::run(runner.args(skipped)))?
+            }
+        };
+        let mut outcomes = vec![build, tests];
         if let (Self::Quick, None, false) = (self, &options.filter, options.no_run) {
             outcomes.push(cargo(root, &[&["test", "--doc", "--quiet", "--no-fail-fast"], &PACKAGES[..]].concat())?);
         }
@@ -121,10 +152,10 @@ impl Suite {
         Ok(kept)
     }
 
-    fn features(self) -> &'static [&'static str] {
+    fn features(self, tier: Tier) -> &'static [&'static str] {
         match self {
             Self::Quick => &[],
-            Self::Slow => &["--all-features"],
+            Self::Slow => tier.features(),
         }
     }
 
@@ -143,9 +174,13 @@ impl Suite {
     }
 }
 
-/// Whether to run the long sweeps and count instructions too.
-pub fn is_full() -> bool {
-    std::env::var_os("BATON_FULL").is_some_and(|value| !value.is_empty())
+/// A Cargo command that compiles tests without optimisation.
+fn cargo_for_tests(root: &Path) -> Command {
+    let mut cargo = cargo_in(root);
+    if std::env::var_os("RUSTC_WRAPPER").is_none() {
+        cargo.env("RUSTC_WRAPPER", root.join(".cargo/rustc-for-tests"));
+    }
+    cargo
 }
 
 /// The names of the workspace's integration test targets.

@@ -8,15 +8,14 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::stage::{StageOutcome, cargo, summarize, timed};
-use crate::suite::{Suite, TestOptions, is_full};
+use crate::suite::{Suite, TestOptions, Tier};
 use crate::{bench_quick, tidy};
 
 /// Fails if the lock file of `benches/peers` is stale. That workspace is not built here, but it depends on crates of
 /// this one.
 const PEERS_LOCK_FILE: [&str; 5] = ["tree", "--locked", "--depth=0", "--manifest-path", "benches/peers/Cargo.toml"];
 
-const LINTS: [&str; 8] =
-    ["clippy", "--locked", "--workspace", "--all-targets", "--all-features", "--keep-going", "--", "--deny=warnings"];
+const LINTS: [&str; 5] = ["clippy", "--locked", "--workspace", "--all-targets", "--keep-going"];
 
 /// Checks and builds the Python and TypeScript clients.
 const CLIENTS: &str = "clients/check";
@@ -27,7 +26,7 @@ pub fn run(root: &Path) -> anyhow::Result<bool> {
     for suite in [Suite::Quick, Suite::Slow] {
         outcomes.extend(suite.run(root, &TestOptions::default())?);
     }
-    if is_full() {
+    if Tier::current() == Tier::Full {
         outcomes.push(timed("cargo xtask bench-quick".to_owned(), || bench_quick::run(root, false))?);
     }
     Ok(summarize(&outcomes))
@@ -41,6 +40,6 @@ pub fn lint(root: &Path) -> anyhow::Result<Vec<StageOutcome>> {
         dependencies::run(root)?,
         cargo(root, &PEERS_LOCK_FILE)?,
         timed(CLIENTS.to_owned(), || Ok(Command::new(root.join(CLIENTS)).status()?.success()))?,
-        cargo(root, &LINTS)?,
+        cargo(root, &[&LINTS, Tier::current().features(), &["--", "--deny=warnings"]].concat())?,
     ])
 }

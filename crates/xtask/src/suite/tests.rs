@@ -16,20 +16,20 @@ fn name(package: &str) -> String {
     package.split(' ').next().unwrap().to_owned()
 }
 
-fn packages_of(suite: Suite) -> BTreeSet<String> {
-    packages(&[&PACKAGES, suite.features()].concat())
+fn packages_of(suite: Suite, tier: Tier) -> BTreeSet<String> {
+    packages(&[&PACKAGES, suite.features(tier)].concat())
 }
 
 /// The packages of `cargo run` that a suite builds with other features.
-fn changed_by(suite: Suite) -> Vec<String> {
+fn changed_by(suite: Suite, tier: Tier) -> Vec<String> {
     let binary = packages(&["--locked", "--edges=normal,build"]);
-    binary.difference(&packages_of(suite)).map(|package| name(package)).collect()
+    binary.difference(&packages_of(suite, tier)).map(|package| name(package)).collect()
 }
 
 #[test]
 fn every_integration_test_is_in_one_suite() {
     let quick = Suite::Quick.targets(root()).unwrap();
-    assert_eq!(quick, ["--lib", "--bins", "--test=api", "--test=compatibility", "--test=journeys"]);
+    assert_eq!(quick, ["--lib", "--bins", "--test=api", "--test=compatibility", "--test=journeys", "--test=model"]);
     let slow = Suite::Slow.targets(root()).unwrap();
     assert!(slow.iter().all(|target| !quick.contains(target)), "{slow:?}");
     for target in ["cluster", "external", "limits", "three_nodes"] {
@@ -39,18 +39,19 @@ fn every_integration_test_is_in_one_suite() {
 
 #[test]
 fn the_suites_reuse_the_build_of_the_binary() {
-    assert_eq!(changed_by(Suite::Quick), [""; 0], "enable the same features for the binary and the tests");
-    assert_eq!(changed_by(Suite::Slow), ["baton", "baton-brokers", "baton-local-cluster", "baton-node"]);
+    assert_eq!(changed_by(Suite::Quick, Tier::Full), [""; 0], "enable the same features for the binary and the tests");
+    assert_eq!(changed_by(Suite::Slow, Tier::Full), ["baton", "baton-brokers", "baton-local-cluster", "baton-node"]);
 }
 
 #[test]
-fn only_the_slow_suite_needs_a_cpp_compiler_and_system_libraries() {
-    let native = |suite| {
-        let names = packages_of(suite).into_iter().map(|package| name(&package));
+fn only_the_full_slow_suite_needs_a_cpp_compiler_and_system_libraries() {
+    let native = |suite, tier| {
+        let names = packages_of(suite, tier).into_iter().map(|package| name(&package));
         names.filter(|name| ["libz-sys", "openssl-sys", "rdkafka-sys"].contains(&name.as_str())).count()
     };
-    assert_eq!(native(Suite::Quick), 0);
-    assert_eq!(native(Suite::Slow), 3);
+    assert_eq!(native(Suite::Quick, Tier::Full), 0);
+    assert_eq!(native(Suite::Slow, Tier::Default), 0);
+    assert_eq!(native(Suite::Slow, Tier::Full), 3);
 }
 
 #[test]
