@@ -9,6 +9,7 @@ mod sample;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -23,7 +24,7 @@ use crate::stage::{self, StageOutcome, cargo, cargo_in, command, is_installed, o
 const PACKAGES: [&str; 3] = ["--locked", "--workspace", "--exclude=benches"];
 
 /// The integration tests of the quick suite.
-const QUICK_TARGETS: [&str; 4] = ["journeys", "compatibility", "api", "model"];
+const QUICK_TARGETS: [&str; 5] = ["journeys", "compatibility", "parts", "api", "model"];
 
 /// Tests with this in their names run only in the full tier, or if a filter selects them.
 const LONG_SWEEP: &str = "long_sweep_";
@@ -183,8 +184,8 @@ fn cargo_for_tests(root: &Path) -> Command {
     cargo
 }
 
-/// The names of the workspace's integration test targets.
-fn integration_tests(root: &Path) -> anyhow::Result<Vec<String>> {
+/// The names of the workspace's integration test targets. Several crates can use one name.
+fn integration_tests(root: &Path) -> anyhow::Result<BTreeSet<String>> {
     let metadata = output(cargo_in(root).args(["metadata", "--locked", "--no-deps", "--format-version=1"]))?;
     let metadata: Value = serde_json::from_str(&metadata)?;
     let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;

@@ -29,7 +29,9 @@ fn changed_by(suite: Suite, tier: Tier) -> Vec<String> {
 #[test]
 fn every_integration_test_is_in_one_suite() {
     let quick = Suite::Quick.targets(root()).unwrap();
-    assert_eq!(quick, ["--lib", "--bins", "--test=api", "--test=compatibility", "--test=journeys", "--test=model"]);
+    let targets = ["api", "compatibility", "journeys", "model", "parts"].map(|name| format!("--test={name}"));
+    assert_eq!(quick[..2], ["--lib", "--bins"]);
+    assert_eq!(quick[2..], targets);
     let slow = Suite::Slow.targets(root()).unwrap();
     assert!(slow.iter().all(|target| !quick.contains(target)), "{slow:?}");
     for target in ["cluster", "external", "limits", "three_nodes"] {
