@@ -76,7 +76,7 @@ impl ByteSource {
         self.rest.is_none() || (self.head.len() as u64) < HEAD_BYTES
     }
 
-    /// Decompresses and decodes raw bytes of this source. Bytes that cannot be decoded are left as invalid UTF-8.
+    /// Decompresses and decodes raw bytes of this source. Invalid UTF-8 is left as it is.
     pub(super) fn text(&self, bytes: Box<dyn Read>) -> io::Result<Box<dyn BufRead>> {
         let text = baton_text::decode(decompress(&self.head, bytes), self.encoding)?;
         Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, text)))

@@ -273,9 +273,12 @@ fn only_the_row_with_undecodable_bytes_is_refused() {
         assert!(rows[0].as_ref().unwrap_err().to_string().starts_with(expected), "{rows:?}");
         assert_eq!(rows[1].as_ref().unwrap().event.customer_id, "2");
     };
-    let wide = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
-    let half_a_pair = [wide("\u{feff}id,city\n1,K"), vec![0, 0xd8], wide("ln\n2,Bonn\n")].concat();
-    check("a.csv", &half_a_pair, &["customer_id=id", "properties.city=city"], "line 2: column `city` is not UTF-8");
+    check(
+        "a.csv",
+        b"id,city\n1,K\xf6ln\n2,Bonn\n",
+        &["customer_id=id", "properties.city=city"],
+        "line 2: column `city` is not UTF-8",
+    );
     check("a.jsonl", b"{\"userId\": \"Zo\xeb\"}\n{\"userId\": \"2\"}", &[], "line 1: the value is not UTF-8");
 }
 

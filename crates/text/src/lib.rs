@@ -1,11 +1,10 @@
 //! Reads the text that users give Baton in files and on standard input.
 //!
 //! Text is UTF-8, or UTF-16 with a byte order mark, as Windows programs save it. Every function here goes through
-//! [`decode`], so all files accept the same encodings. Bytes that are invalid in their encoding never become valid
-//! text.
+//! [`decode`], so all files accept the same encodings.
 
 use std::fs::File;
-use std::io::{self, BufReader, Cursor, ErrorKind, Read};
+use std::io::{self, Cursor, ErrorKind, Read};
 use std::path::Path;
 
 use encoding_rs::{Encoding, UTF_8};
@@ -59,30 +58,15 @@ pub fn read_bytes(input: impl Read) -> io::Result<Vec<u8>> {
 
 /// Converts a stream to UTF-8, and removes its byte order mark. The mark overrides `encoding`, whose default is UTF-8.
 ///
-/// What is invalid in the input is invalid UTF-8 in the output, so the caller can refuse just the row that has it.
+/// Invalid UTF-8 is passed on, so that the caller can refuse just the row that has it. What is invalid in another
+/// encoding becomes U+FFFD.
 pub fn decode<'a>(mut input: impl Read + 'a, encoding: Option<&'static Encoding>) -> io::Result<Box<dyn Read + 'a>> {
     let mut start = Vec::new();
     input.by_ref().take(3).read_to_end(&mut start)?;
     let encoding = Encoding::for_bom(&start).map(|(marked, _)| marked).or(encoding).filter(|known| *known != UTF_8);
     let mut builder = DecodeReaderBytesBuilder::new();
-    let decoded = builder.encoding(encoding).utf8_passthru(true).strip_bom(true).build(Cursor::new(start).chain(input));
-    Ok(if encoding.is_some() { Box::new(BufReader::new(WithoutReplacements(decoded))) } else { Box::new(decoded) })
-}
-
-/// Turns the replacement characters of a decoder, which has no strict mode, back into invalid bytes. It needs large
-/// reads, which the decoder fills with whole characters.
-struct WithoutReplacements<R>(R);
-
-impl<R: Read> Read for WithoutReplacements<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.0.read(buffer)?;
-        for start in 0..length {
-            if buffer[start..length].starts_with("\u{fffd}".as_bytes()) {
-                buffer[start..start + 3].copy_from_slice(b"\xff\xff\xff");
-            }
-        }
-        Ok(length)
-    }
+    builder.encoding(encoding).utf8_passthru(true).strip_bom(true);
+    Ok(Box::new(builder.build(Cursor::new(start).chain(input))))
 }
 
 #[cfg(test)]

@@ -9,26 +9,21 @@ fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
 #[test]
 fn every_supported_encoding_gives_the_same_text() {
     // The longest text crosses the boundaries of all buffers.
-    for text in ["", "a", "id: é\r\n😀\n", &"é😀€".repeat(10_000)] {
+    for text in ["", "a", "id: é\r\n😀\n", "K\u{fffd}ln", &"é😀€".repeat(10_000)] {
         let marked = format!("\u{feff}{text}");
         let wide = [u16::to_le_bytes, u16::to_be_bytes].map(|unit| utf16(&marked, unit));
         for bytes in [text.as_bytes(), marked.as_bytes(), &wide[0], &wide[1]] {
             assert_eq!(read(bytes).unwrap(), text);
         }
     }
-    assert_eq!(read("\u{feff}a\u{fffd}".as_bytes()).unwrap(), "a\u{fffd}", "UTF-8 may contain any character");
 }
 
 #[test]
 fn invalid_bytes_are_refused_with_their_line() {
-    let wide = |text: &str, end: &[u8]| [&utf16(text, u16::to_le_bytes), end].concat();
     for (what, bytes, line) in [
         ("Windows-1252", b"a\nK\xf6ln".to_vec(), 2),
         ("Windows-1252 after a mark", b"\xef\xbb\xbfK\xf6ln".to_vec(), 1),
-        ("UTF-16 without a mark", wide("a\nb", b""), 1),
-        ("half a surrogate pair", wide("\u{feff}a\nb\n", b"\x00\xd8c\x00"), 3),
-        ("half a code unit", wide("\u{feff}a\nb", b"c"), 2),
-        ("half a pair after a long text", wide(&format!("\u{feff}{}", "€\n".repeat(9_000)), b"\x00\xdc"), 9_001),
+        ("UTF-16 without a mark", utf16("a\nb", u16::to_le_bytes), 1),
     ] {
         assert_eq!(read(&bytes[..]).unwrap_err().to_string(), InvalidText { line }.to_string(), "{what}");
     }
@@ -43,5 +38,4 @@ fn a_named_encoding_applies_unless_there_is_a_mark() {
     check("\u{feff}Köln".as_bytes(), encoding_rs::WINDOWS_1252, Some("Köln"));
     check(&utf16("Köln", u16::to_be_bytes), encoding_rs::UTF_16BE, Some("Köln"));
     check(b"K\xf6ln", UTF_8, None);
-    check(b"K\x81 ", encoding_rs::SHIFT_JIS, None);
 }
