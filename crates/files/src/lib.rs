@@ -55,8 +55,8 @@ use row::RowData;
 pub use row::{ImportRowError, RawRow};
 use workbook::Workbook;
 
-const NOT_TEXT: &str = "the file is neither text nor an .xlsx workbook: export it as CSV or JSON. If it is UTF-16 \
-                        without a byte order mark, pass `--encoding utf-16le` or `--encoding utf-16be`";
+const NOT_TEXT: &str = "the file is neither text nor an .xlsx workbook: save it as CSV, JSON or .xlsx. For UTF-16 \
+                        text without a byte order mark, pass `--encoding utf-16le` or `--encoding utf-16be`";
 
 /// The user's options for importing a file.
 #[derive(Debug, Clone, Default)]
