@@ -79,6 +79,9 @@ impl<R: Read> JsonRows<R> {
     fn next_value(&mut self) -> Option<Result<VecDeque<RawRow>, ImportRowError>> {
         // 0x1e starts each value of a JSON text sequence.
         while let Some(byte) = self.peek().filter(|byte| b" \t\r\n,[]\x1e".contains(byte)) {
+            if byte == b'[' && !self.is_in_array && !self.opens_array() {
+                break;
+            }
             self.is_in_array = byte == b'[' || (self.is_in_array && byte != b']');
             self.consume(1);
         }
@@ -90,6 +93,14 @@ impl<R: Read> JsonRows<R> {
         }
         let is_cut_off = std::mem::take(&mut self.is_in_array);
         is_cut_off.then(|| Err(ImportRowError::new(self.line, "the file ends inside an array; it may be truncated")))
+    }
+
+    /// Whether the next bracket opens an array of objects. A damaged line can start with one too, as lines of a log do.
+    fn opens_array(&mut self) -> bool {
+        while self.unparsed()[1..].trim_ascii_start().is_empty() && self.read_more() {}
+        let rest = self.unparsed()[1..].trim_ascii_start();
+        // An array is also recognised by a line that has only its bracket, whatever its first element is.
+        matches!(rest.first(), None | Some(b'{' | b'[' | b']')) || self.first_line() == b"["
     }
 
     /// Reads the value that starts the unparsed bytes. Nothing is built until its end is found within the limit.

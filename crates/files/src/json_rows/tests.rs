@@ -35,6 +35,7 @@ fn every_layout_is_split_into_rows() {
 
 #[test]
 fn a_damaged_line_affects_only_itself() {
+    check("[WARN] a\n[2027-01-05] b\n{}\n", &["line 1: expected an object", "line 2: expected an object", "3 {}"]);
     check("{\"a\":1,\n{\"b\":2}\n{\"c\":3}\n", &["line 1: EOF while parsing", "2 {\"b\":2}", "3 {\"c\":3}"]);
     check("{\"a\":[\n{\"b\":2}\n{\"c\":3}\n", &["line 1: EOF while parsing", "2 {\"b\":2}", "3 {\"c\":3}"]);
     check("{\"a\":{\n{\"b\":2}", &["line 1: EOF while parsing", "2 {\"b\":2}"]);
@@ -49,7 +50,7 @@ fn other_syntax_errors_end_the_file() {
     check("{\n\"a\": [\n{\"b\":2}\n],\n}\n{}", &["!line 5: "]);
     check("[{\"a\":1},\n{\"b\":", &["1 {\"a\":1}", "!line 2: EOF while parsing"]);
     check("[{\"a\":1},\n", &["1 {\"a\":1}", "line 2: the file ends inside an array"]);
-    check("[null,{\"a\":1e999},{}]", &["line 1: `null` is not an event", "line 1: number out of range", "1 {}"]);
+    check("[\nnull,{\"a\":1e999},{}]", &["line 2: `null` is not an event", "line 2: number out of range", "2 {}"]);
 }
 
 #[test]
