@@ -100,6 +100,15 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), NodeConfigError> {
     check_range("cluster.trigger_max_age_hours", cluster.trigger_max_age_hours, 1..=24 * DAYS_MAX)?;
     check_range("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
     check_range("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
+    if cluster.format_max < DataFormat::OLDEST.0 {
+        let advice = format!(
+            "this release needs data format {}. Removing the key raises the format permanently: first read `Upgrade \
+             from a release before {}` in docs/operations/upgrades.md",
+            DataFormat::OLDEST,
+            DataFormat::OLDEST_RELEASE
+        );
+        return refuse("cluster.format_max", cluster.format_max, advice);
+    }
     check_range("cluster.format_max", cluster.format_max, DataFormat::OLDEST.0..=DataFormat::NEWEST.0)?;
     // Duplicates are recognised by the event's history row, so the window cannot exceed the history.
     check_range("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)

@@ -21,6 +21,7 @@ fn range_errors_name_the_key_and_the_expected_value() {
         ("[cluster]\ntrigger_max_age_hours = 0", "cluster.trigger_max_age_hours is 0: expected a value from 1 to"),
         ("[cluster]\nhistory_days = 0", "cluster.history_days is 0: expected a value from 1 to 3660"),
         ("[cluster]\nhistory_days = 4000000000", "cluster.history_days is 4000000000: expected a value from 1 to 3660"),
+        ("[cluster]\nformat_max = 9", "Removing the key raises the format permanently"),
         ("[cluster]\nrecords_days = 0", "cluster.records_days is 0"),
         ("[cluster]\ndedup_days = 0", "cluster.dedup_days is 0: expected a value from 1 to 400"),
         ("[cluster]\nhistory_days = 30\ndedup_days = 31", "cluster.dedup_days is 31: expected a value from 1 to 30"),
