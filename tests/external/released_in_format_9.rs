@@ -33,6 +33,7 @@ pub(crate) async fn one_upgraded_node_refuses() -> Result<String, Skipped> {
     let refusal = node.wait_until_ready(START_MAX).await;
     let Err(LocalNodeError::Exited { status, tail, .. }) = refusal else { panic!("it did not exit: {refusal:?}") };
     assert!(!status.success() && tail.contains("0.4.0") && tail.contains("stop all nodes"), "{status}\n{tail}");
+    assert!(tail.contains("`baton cluster remove "), "{tail}");
 
     launcher.roll_back(3);
     node.start().unwrap();
@@ -65,6 +66,10 @@ pub(crate) async fn all_nodes_are_upgraded_together() -> Result<String, Skipped>
             }
             tokio::time::sleep(Duration::from_millis(500)).await;
         }
+    }
+    for command in ["cluster remove 3", "suppression list"] {
+        let refusal = TestCaller::new(cluster.node(1).endpoint()).try_run(command).await.unwrap_err();
+        assert!(refusal.contains("upgrade its data format"), "{command}: {refusal}");
     }
     cluster.node_mut(3).start().unwrap();
     cluster.wait_until_ready(START_MAX).await.unwrap();

@@ -52,8 +52,12 @@ impl ServeArgs {
             signalled = super::wait_for_stop_signal() => signalled?,
             failure = node.failed() => {
                 node.abandon().await;
-                let advice = if let FatalNodeError::OutdatedPeer(_) = failure {
-                    "until then, start this node with the release that it ran before".to_owned()
+                let advice = if let FatalNodeError::OutdatedPeer(refusal) = &failure {
+                    format!(
+                        "until then, start this node with the release of the others. If it has only just joined, you \
+                         can run `baton cluster remove {}` instead",
+                        refusal.this_node
+                    )
                 } else {
                     let fix = fatal_error_advice(&failure.to_string());
                     format!("restart the node, as systemd and Kubernetes do; if it fails again, {fix}")

@@ -91,6 +91,8 @@ pub fn check(system: &SystemGroup, own: DataFormat) -> Result<(), UnsupportedFor
     oldest = DataFormat::OLDEST
 )]
 pub struct OutdatedPeerError {
+    /// The node that cannot continue.
+    pub this_node: NodeId,
     node: NodeId,
     format: DataFormat,
 }
@@ -105,7 +107,7 @@ pub async fn check_peers(system: &SystemGroup, peers: &PeerChannels) -> Result<(
         }
         for (node, format) in peer_formats(system, peers, &topology).await {
             if let Some(format) = format.filter(|format| *format < DataFormat::OLDEST) {
-                return Err(OutdatedPeerError { node, format });
+                return Err(OutdatedPeerError { this_node: system.node(), node, format });
             }
         }
         sleep(POLL_INTERVAL).await;

@@ -23,7 +23,7 @@ use futures::stream::{self, StreamExt};
 use tokio::time::{Instant, sleep, timeout};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::group::leads;
+use super::group::{leads, startable_group};
 use super::writing::LeaderLocation;
 use super::{SuppressionError, SuppressionList};
 use crate::system::topology::Topology;
@@ -259,7 +259,7 @@ impl SuppressionList {
             let response = confirm(&self.peers, &node.peer_address, true, 2 * STEP_TIMEOUT).await.ok()?;
             (!response.is_current).then_some(node.node)
         };
-        let responses = topology.current_nodes().filter(|_| topology.list_group.is_some()).map(poll);
+        let responses = topology.current_nodes().filter(|_| startable_group(&topology).is_some()).map(poll);
         join_all(responses).await.into_iter().flatten().collect()
     }
 

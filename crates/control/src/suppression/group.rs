@@ -18,6 +18,7 @@ use baton_storage::records::suppression_list::ListGroup;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{SuppressionError, SuppressionList};
+use crate::system::GroupWriteError;
 use crate::system::reconcile::{is_caught_up, raft_member};
 use crate::system::topology::Topology;
 
@@ -107,6 +108,9 @@ impl SuppressionList {
         if let Some(group) = self.group() {
             return Ok(group);
         }
+        if self.system.topology().is_outdated() {
+            return Err(SuppressionError::new(GroupWriteError::OutdatedFormat));
+        }
         let _ = timeout(START_WAIT_MAX, self.group.subscribe().wait_for(Option::is_some)).await;
         self.group().ok_or_else(|| SuppressionError::new("it has not started on this node"))
     }
@@ -159,7 +163,7 @@ impl SuppressionList {
 }
 
 /// The group may run once it has been created, and the data format is not outdated.
-fn startable_group(topology: &Topology) -> Option<&ListGroup> {
+pub(super) fn startable_group(topology: &Topology) -> Option<&ListGroup> {
     topology.list_group.as_ref().filter(|_| !topology.is_outdated())
 }
 

@@ -15,7 +15,7 @@ use crate::suppression::audit::{REFERENCE_PREFIX, reference_to};
 use crate::suppression::{SuppressionError, SuppressionList};
 
 impl SuppressionList {
-    /// Rewrites the entries once, when this node leads the system group .
+    /// Rewrites the entries once, when this node leads the system group.
     pub async fn migrate_audit_log(self: Arc<Self>) {
         loop {
             sleep(POLL_INTERVAL).await;

@@ -69,7 +69,7 @@ fn outdated_format(unreachable: &BTreeSet<NodeId>) -> ReadinessBlocker {
     let advice = unreachable.first().map(|node| {
         format!(
             ": start node {node}. If it is lost, start the other nodes with the release that they ran before, and \
-             remove it first"
+             replace it first"
         )
     });
     let detail = format!("{}{}", GroupWriteError::OutdatedFormat, advice.unwrap_or_default());
