@@ -1,7 +1,7 @@
 //! The faults of Baton that the model would find. Generated scripts avoid them, unless `BATON_MODEL_FAULTS` names them.
 //! When you fix one, delete its entry, and save its script as a regression test.
 
-use crate::model::{Cause, Model};
+use crate::model::{Cause, MessageKind, Model};
 use crate::operation::{ClusterOperation, Event, Id, Operation};
 
 #[derive(Clone, Copy)]
@@ -11,11 +11,13 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 7] = [
+const KNOWN_FAULTS: [KnownFault; 8] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
-    // The order gets the rate at the time of the merge: `cart a; order b pot; publish; merge b a`.
+    // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
     KnownFault { name: "merge-revalues-order", is_shown_by: merges_order_with_earlier_rate },
+    // The copy with the earlier timestamp counts: `cart a; order b tea; order b tea late 2; merge a b`.
+    KnownFault { name: "merge-takes-other-copy", is_shown_by: sends_late_copy_before_merge },
     // Insights keep the whole order: `cart a; cart b; order a tea; refund b tea; merge b a`.
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
     // The profile's note outlasts the lift: `join a x; bounce x; address a y; lift x; address a x`.
@@ -46,8 +48,14 @@ fn sends_order_of_another_customer(model: &Model, operation: Operation) -> bool 
     !has_order(sent.id) && Id::ACCOUNTS.into_iter().any(has_order)
 }
 
+fn sends_late_copy_before_merge(model: &Model, operation: Operation) -> bool {
+    let Some(sent) = model.event_of(operation).filter(|sent| sent.before_step.is_some()) else { return false };
+    let is_copy = matches!(sent.event, Event::Order(order) if model.customer(sent.id).ledger.has(order));
+    is_copy && model.primary(Id::A) != model.primary(Id::B)
+}
+
 fn merges_order_with_earlier_rate(model: &Model, operation: Operation) -> bool {
-    let has_such_order = |id| model.customer(id).ledger.has_uncounted_order_at_other_rate(model.rate());
+    let has_such_order = |id| model.customer(id).ledger.has_order_at_other_rate(model.rate());
     matches!(operation, Operation::Merge(..)) && Id::ACCOUNTS.into_iter().any(has_such_order)
 }
 
@@ -64,8 +72,17 @@ fn lifts_note_out_of_reach(model: &Model, operation: Operation) -> bool {
     has_note && (model.backup().is_some() || model.has_former_holder(mailbox).is_possible())
 }
 
+/// A restore replays only events. A report is none, and a link makes none if its customer has unsubscribed already.
 fn reports_after_backup(model: &Model, operation: Operation) -> bool {
-    matches!(operation, Operation::Report(_)) && model.backup().is_some()
+    let is_only_reported = match operation {
+        Operation::Report(_) => true,
+        Operation::Click(mailbox) | Operation::LeaveAll(mailbox) => {
+            let mut newsletters = model.verdicts.iter().filter(|it| it.kind == MessageKind::Newsletter);
+            !newsletters.any(|it| it.mailbox == mailbox && it.arrives.is_certain())
+        }
+        _ => false,
+    };
+    is_only_reported && model.backup().is_some()
 }
 
 fn opts_out_late_after_backup(model: &Model, operation: Operation) -> bool {

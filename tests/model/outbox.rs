@@ -11,6 +11,7 @@ use serde_json::Value;
 pub(crate) struct Message {
     pub id: String,
     pub customer: String,
+    /// In lower case.
     pub to: String,
     /// The first word of its text.
     pub label: String,
@@ -59,7 +60,7 @@ impl Message {
         Self {
             id: field(&line["send_id"]),
             customer: field(&line["customer_id"]),
-            to: field(&line["message"]["to"]),
+            to: field(&line["message"]["to"]).to_lowercase(),
             label: text.split_whitespace().take(1).collect(),
             link: text.split_whitespace().rev().take(1).collect(),
         }

@@ -82,7 +82,8 @@ impl World {
         let mut messages: Vec<_> = result.messages.iter().filter(is_own).collect();
         for verdict in &self.model.verdicts {
             let label = broadcast_id(verdict.kind, result.round);
-            let (customer, to) = (self.customer_id(verdict.customer), self.address(verdict.mailbox));
+            let customer = self.customer_id(verdict.customer);
+            let to = self.address(verdict.mailbox);
             let found = messages.iter().position(|it| it.label == label && it.customer == customer && it.to == to);
             match (verdict.arrives, found.map(|index| messages.remove(index))) {
                 (Truth::Yes, None) => bail!("{verdict}, but it did not"),

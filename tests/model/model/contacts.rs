@@ -65,7 +65,11 @@ impl Model {
             self.create_subscriber(mailbox)?;
         }
         let [id] = self.holders(mailbox)[..] else { return None };
-        self.opt_in(id, Grant::BOTH, Proof::DoubleOptIn(mailbox), self.now(), Truth::Yes);
+        let now = self.now();
+        self.opt_in(id, Grant::BOTH, Proof::DoubleOptIn(mailbox), now, Truth::Yes);
+        self.customer_mut(id).address_unclear_until = Some(now);
+        // The person has returned, so imports may no longer skip the address.
+        self.list_mut(mailbox).is_erased = self.list(mailbox).is_erased & Truth::Maybe;
         Some(())
     }
 

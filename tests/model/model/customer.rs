@@ -16,8 +16,8 @@ pub(crate) struct Customer {
     pub(super) erased_address: Option<(Mailbox, Truth)>,
     pub(super) address: Option<Mailbox>,
     pub(super) address_at: Option<Time>,
-    /// When a customer who was merged into this one last stated an address.
-    pub(super) merged_address_at: Option<Time>,
+    /// A merged customer or a sign-up has stated an address then, which may count as the customer's own statement.
+    pub(super) address_unclear_until: Option<Time>,
     pub(super) former: BTreeMap<Mailbox, FormerAddress>,
     pub(super) opt_outs: Vec<OptOut>,
     pub(super) opt_ins: Vec<OptIn>,
@@ -48,7 +48,6 @@ pub(super) struct FormerAddress {
     pub left_at: Time,
     /// When Baton learned of that.
     pub known_at: Time,
-    pub is_from_merge: bool,
 }
 
 impl Customer {
@@ -58,15 +57,14 @@ impl Customer {
 
     /// The newest statement wins, whichever arrives first.
     pub(super) fn state_address(&mut self, mailbox: Mailbox, at: Time, now: Time) -> Option<()> {
-        let former = FormerAddress { was_theirs: Truth::Yes, left_at: at, known_at: now, is_from_merge: false };
+        let former = FormerAddress { was_theirs: Truth::Yes, left_at: at, known_at: now };
         if Some(at) < self.address_at {
             if self.address != Some(mailbox) {
                 self.former.entry(mailbox).or_insert(FormerAddress { was_theirs: Truth::Maybe, ..former });
             }
             return Some(());
         }
-        // The manual does not say which of two merged customers' statements a late one must be newer than.
-        require(Some(at) >= self.merged_address_at)?;
+        require(Some(at) >= self.address_unclear_until)?;
         self.address_at = Some(at);
         self.former.extend(self.address.replace(mailbox).map(|old| (old, former)));
         self.former.remove(&mailbox);
@@ -87,13 +85,14 @@ impl Customer {
         if self.opt_outs.iter().any(|known| known.is_same(&opt_out) && known.holds >= opt_out.holds) {
             return;
         }
-        let (grant, at) = (opt_out.grant(), opt_out.at);
-        let yields =
-            |it: &OptIn| matches!(it.proof, Proof::Live | Proof::DoubleOptIn(_)) && it.grant == grant && it.at > at;
+        let grant = opt_out.grant();
+        let at = opt_out.at;
+        let may_be_undated = |proof| matches!(proof, Proof::Live | Proof::DoubleOptIn(_) | Proof::Replayed);
+        let yields = |it: &OptIn| may_be_undated(it.proof) && it.grant == grant && it.at > at;
         if self.opt_ins.iter().any(yields) {
             if opt_out.holds.is_certain() {
                 self.opt_outs = self.opt_outs_without_opt_ins();
-                self.opt_ins.retain(|opt_in| !yields(opt_in));
+                self.opt_ins.retain(|opt_in| !yields(opt_in) || opt_in.proof != Proof::Live);
             }
             opt_out = opt_out.through("an opt-in that arrived earlier");
             self.opt_outs.push(OptOut { at: now, ..opt_out.holding(Truth::Maybe) });
@@ -112,9 +111,9 @@ impl Customer {
             self.address = other.address;
             self.address_at = other.address_at;
         }
-        self.merged_address_at = self.merged_address_at.max(other.merged_address_at).max(other.address_at);
+        self.address_unclear_until = self.address_unclear_until.max(other.address_unclear_until).max(other.address_at);
         if let Some(given_up) = other.address.filter(|mailbox| Some(*mailbox) != self.address) {
-            let former = FormerAddress { was_theirs: Truth::Yes, left_at: now, known_at: now, is_from_merge: true };
+            let former = FormerAddress { was_theirs: Truth::Yes, left_at: now, known_at: now };
             other.former.insert(given_up, former);
             other.forget_double_opt_ins(given_up);
         }
@@ -143,7 +142,6 @@ impl Customer {
 impl FormerAddress {
     fn joined(self, other: Self) -> Self {
         let (was_theirs, left_at) = (self.was_theirs, self.left_at).max((other.was_theirs, other.left_at));
-        let is_from_merge = self.is_from_merge || other.is_from_merge;
-        Self { was_theirs, left_at, known_at: self.known_at.max(other.known_at), is_from_merge }
+        Self { was_theirs, left_at, known_at: self.known_at.max(other.known_at) }
     }
 }

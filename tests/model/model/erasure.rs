@@ -58,8 +58,13 @@ impl Model {
     pub(super) fn opt_out_after_erasure(&mut self, id: Id, opt_out: &OptOut) {
         let opt_out = opt_out.clone().through("its arrival after an erasure");
         if let Some((mailbox, is_recorded)) = self.customer(id).erased_address {
+            // An address has one entry for each cause and scope, so this may take the place of an unsubscribe.
+            for entry in self.list_mut(mailbox).entries.iter_mut().filter(|entry| entry.cause == Cause::Unsubscribe) {
+                entry.cause = Cause::Erasure;
+            }
             let entry = OptOut { cause: Cause::Erasure, ..opt_out.holding(opt_out.holds & is_recorded) };
             self.add_entry(mailbox, entry.through("the list"));
+            self.add_entry(mailbox, self.new_opt_out(Cause::Erasure).holding(Truth::Maybe));
         }
         self.opt_out(id, &opt_out);
     }
@@ -70,8 +75,10 @@ impl Model {
         let Some(mailbox) = self.customer(id).address else { return };
         let others = self.holders(mailbox).into_iter().filter(|other| *other != id);
         let is_alone = others.map(|other| self.customer(other)).all(|other| other.opt_ins.is_empty());
+        // An unsubscribe that the address has already may stand in for them, although a subscription has undone it.
+        let is_unlisted = self.list(mailbox).entries.iter().all(|entry| entry.cause.is_ban());
         for opt_out in opt_outs {
-            let holds = opt_out.holds & Truth::certain_if(is_alone);
+            let holds = opt_out.holds & Truth::certain_if(is_alone && is_unlisted);
             let entry = OptOut { cause: Cause::Erasure, ..opt_out.holding(holds) };
             self.add_entry(mailbox, entry.through("an erasure").through("the list"));
         }

@@ -62,13 +62,13 @@ impl Model {
         Some(())
     }
 
-    /// A subscription also lifts the unsubscribes at the customer's current address.
+    /// A subscription also lifts the unsubscribes at the customer's current address. One with an earlier time may.
     pub(super) fn opt_in(&mut self, id: Id, grants: &[Grant], proof: Proof, at: Time, holds: Truth) {
         for &grant in grants {
             let opt_in = OptIn { grant, proof, at, holds, step: self.step };
             self.customer_mut(id).opt_ins.push(opt_in);
             if let Some(mailbox) = self.customer(id).address {
-                let holds = holds & Truth::certain_if(proof != Proof::JourneyStep);
+                let holds = holds & Truth::certain_if(at == self.now());
                 self.list_mut(mailbox).opt_ins.push(OptIn { holds, ..opt_in });
             }
         }

@@ -42,8 +42,8 @@ impl Ledger {
         self.refunds.iter().any(|order| other.has(*order))
     }
 
-    pub fn has_uncounted_order_at_other_rate(&self, rate: i32) -> bool {
-        self.orders.iter().any(|(order, (at, own))| order.is_in_dollars() && *own != rate && !self.counts(*at))
+    pub fn has_order_at_other_rate(&self, rate: i32) -> bool {
+        self.orders.iter().any(|(order, (_, own))| order.is_in_dollars() && *own != rate)
     }
 
     pub(super) fn enter(&mut self, at: Time) {

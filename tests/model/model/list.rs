@@ -13,7 +13,7 @@ pub(crate) struct AddressRecord {
     pub(super) recipients: Vec<(usize, Id)>,
     /// The opt-ins of customers who had the address then.
     pub(super) opt_ins: Vec<OptIn>,
-    /// The time of the last START, or of the last lift of an unsubscribe.
+    /// The time of the last START, or of the last lift of a STOP or an unsubscribe.
     pub(super) lifted_at: Option<Time>,
     /// Whether an erased customer has had the address.
     pub(super) is_erased: Truth,
@@ -47,10 +47,7 @@ impl Model {
         // The erasure has removed the message, and only the report of an email names its address.
         require(!self.uses_sms || cause == Cause::Unsubscribe)?;
         if cause != Cause::Bounce {
-            let is_kept = Truth::certain_if(cause == Cause::Unsubscribe && self.customer(id).state == State::Erased);
-            let personal = self.new_opt_out(Cause::Unsubscribe);
-            self.opt_out(id, &personal.holding(is_kept).through("its arrival after an erasure"));
-            self.opt_out_after_erasure(id, &personal.holding(Truth::Maybe));
+            self.opt_out_after_erasure(id, &self.new_opt_out(Cause::Unsubscribe).holding(Truth::Maybe));
         }
         Some(())
     }
@@ -87,7 +84,8 @@ impl Model {
     pub(super) fn lift(&mut self, mailbox: Mailbox, is_lifted: impl Fn(Cause) -> bool) {
         let now = self.now();
         let record = self.list_mut(mailbox);
-        if !is_lifted(Cause::Unsubscribe) || record.entries.iter().any(|entry| !entry.cause.is_ban()) {
+        let is_own_choice = |entry: &OptOut| !entry.cause.is_ban() || entry.cause == Cause::Stop;
+        if !is_lifted(Cause::Unsubscribe) || record.entries.iter().any(is_own_choice) {
             record.lifted_at = Some(now);
         }
         record.entries.retain(|entry| !is_lifted(entry.cause));

@@ -74,7 +74,9 @@ impl Model {
                 // An erasure may list an opt-out with a later time.
                 let is_earlier = entry.at < former.left_at && entry.cause != Cause::Erasure;
                 let is_theirs = is_earlier || record.recipients.iter().any(names_them);
-                if !is_theirs && entry.at > former.known_at && !former.is_from_merge && record.recipients.is_empty() {
+                // A later entry is someone else's, unless it renews one of theirs or may be that of a merged id.
+                let is_only_entry = record.entries.len() == 1 && record.lifted_at.is_none();
+                if !is_theirs && entry.at > former.known_at && is_only_entry && self.ids_of(id).len() == 1 {
                     continue;
                 }
                 let is_untouched = current.is_none_or(|current| {
@@ -109,13 +111,15 @@ impl Model {
         Mailbox::ALL.into_iter().filter_map(reach).collect()
     }
 
-    /// The manual does not say whether an opt-out reaches someone who became such a subscriber after it.
+    /// The manual does not say when an account's earlier opt-outs reach such a subscriber, so they may at any step.
     pub(super) fn doubt_subscribers(&mut self) {
         let now = self.now();
         for id in Id::ACCOUNTS {
+            let opt_outs = self.customer(id).opt_outs.iter();
+            let again: Vec<_> = opt_outs.map(|it| self.new_opt_out(it.cause).holding(Truth::Maybe)).collect();
             for (subscriber, _) in self.subscribers_of(id) {
-                for opt_out in self.customer(id).opt_outs.clone() {
-                    self.customer_mut(subscriber).receive(opt_out.holding(Truth::Maybe), now);
+                for opt_out in &again {
+                    self.customer_mut(subscriber).receive(opt_out.clone(), now);
                 }
             }
         }

@@ -34,7 +34,7 @@ impl Model {
             lost.living().filter(|id| id.is_account() || self.customer(*id).state == State::Living).collect::<Vec<_>>()
         {
             for opt_in in lost.customer(id).opt_ins.iter().filter(|opt_in| is_supplemented(opt_in, since)) {
-                let proof = if opt_in.proof == Proof::Live { Proof::Dated } else { opt_in.proof };
+                let proof = if opt_in.proof == Proof::Live { Proof::Replayed } else { opt_in.proof };
                 let customer = self.customer_mut(id);
                 customer.state = State::Living;
                 customer.opt_ins.push(OptIn { proof, ..*opt_in });

@@ -59,6 +59,8 @@ pub(crate) enum Proof {
     Live,
     Dated,
     DoubleOptIn(Mailbox),
+    /// An event without a timestamp that a restore has replayed, which may have given it one.
+    Replayed,
     JourneyStep,
     Import,
 }

@@ -113,7 +113,8 @@ impl World {
         let subscription = |topic, status| named("Subscription Changed", json!({"topic": topic, "status": status}));
         let address = |mailbox| {
             let address = self.address(mailbox);
-            let email = json!({"email": address, "email_verified": true});
+            // Imports and the form have it in lower case, and Baton must recognise it.
+            let email = json!({"email": address.to_uppercase(), "email_verified": true});
             identify("", "", &if self.script.uses_sms { json!({"phone": address}) } else { email })
         };
         let payment = |name, order: Order, cents: i32| {
