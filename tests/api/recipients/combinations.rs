@@ -1,6 +1,5 @@
-//! Each opt-out route, followed by any two changes, on each channel. Every combination has its own customer on one
-//! node, and a publish, a split, a `kill -9` and a restore come between the two changes. Without `BATON_FULL`, the
-//! channels take turns.
+//! Each opt-out route, followed by one change, on the channels that `tests/model` does not have. Every combination has
+//! its own customer on one node.
 
 mod mailboxes;
 
@@ -8,9 +7,7 @@ use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, stream};
 use serde_json::json;
 
-use super::fixture::{
-    CHANNELS, RecipientFixture, archive_settings, consent, event, recipients, subscription, traits, unique,
-};
+use super::fixture::{RecipientFixture, consent, event, recipients, subscription, traits, unique};
 
 /// Customers enter this before they opt out.
 const WELCOME: &str = "---
@@ -59,27 +56,10 @@ enum Change {
 }
 
 /// What may be sent: an offer, and a receipt. This model shares no code with Baton.
-fn permitted(route: OptOutRoute, changes: &[Change]) -> [bool; 2] {
-    let mut is_address_banned = matches!(route, OptOutRoute::Complaint | OptOutRoute::Bounce | OptOutRoute::Stop);
-    let mut has_opted_out = !matches!(route, OptOutRoute::None | OptOutRoute::Bounce);
-    for change in changes {
-        match change {
-            Change::None | Change::UndatedImport | Change::Step => {}
-            Change::Merge | Change::NewAddress => is_address_banned = false,
-            Change::OptIn => has_opted_out = false,
-            Change::ErasureAndReturn => {
-                is_address_banned = false;
-                // An opt-in to one topic is erased, whereas the opt-out from all topics is not.
-                has_opted_out |= matches!(
-                    route,
-                    OptOutRoute::AllTopicsEvent
-                        | OptOutRoute::ImportedList
-                        | OptOutRoute::Complaint
-                        | OptOutRoute::Stop
-                );
-            }
-        }
-    }
+fn permitted(route: OptOutRoute, change: Change) -> [bool; 2] {
+    let is_address_banned = matches!(route, OptOutRoute::Complaint | OptOutRoute::Bounce | OptOutRoute::Stop)
+        && !matches!(change, Change::Merge | Change::NewAddress | Change::ErasureAndReturn);
+    let has_opted_out = !matches!(route, OptOutRoute::None | OptOutRoute::Bounce) && change != Change::OptIn;
     [!has_opted_out && !is_address_banned, !is_address_banned]
 }
 
@@ -87,7 +67,7 @@ fn permitted(route: OptOutRoute, changes: &[Change]) -> [bool; 2] {
 struct Case {
     channel: &'static str,
     route: OptOutRoute,
-    changes: [Change; 2],
+    change: Change,
     id: String,
     address: String,
 }
@@ -95,31 +75,19 @@ struct Case {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_forbidden_message_arrives_and_every_permitted_one_does() {
     let settings = "delivery.bounces_percent_max = 100\ndelivery.complaints_percent_max = 100";
-    let archive = tempfile::tempdir().unwrap();
-    let mut shop =
-        RecipientFixture::with_settings(&format!("{settings}\n{}", archive_settings(&archive)), WELCOME).await;
+    let shop = RecipientFixture::with_settings(settings, WELCOME).await;
     let mut cases = cases();
-    let begin = async |case: &mut Case| {
+    let run = async |case: &mut Case| {
         shop.ingest([case.new_address(), consent(&case.id, "granted"), event(&case.id, "Signed Up", &json!({}))]).await;
         case.opt_out(&shop).await;
-        case.change(&shop, case.changes[0]).await;
-    };
-    stream::iter(&mut cases).for_each_concurrent(CONCURRENCY, |case| Box::pin(begin(case))).await;
-    shop.operator.apply("{kind: Topic, id: offers, name: Our offers, default: subscribed}").await;
-    shop.operator.run("cluster split --to-count 5 --wait").await;
-    shop.crash().await;
-    shop.restore("").await;
-    shop.operator.release().await;
-    let finish = async |case: &mut Case| {
-        case.change(&shop, case.changes[1]).await;
+        case.apply_change(&shop).await;
         case.faults(&shop).await
     };
-    let faults = stream::iter(&mut cases).map(|case| Box::pin(finish(case))).buffered(CONCURRENCY).concat().await;
+    let faults = stream::iter(&mut cases).map(|case| Box::pin(run(case))).buffered(CONCURRENCY).concat().await;
     assert!(faults.is_empty(), "{} faults in {} combinations:\n{}", faults.len(), cases.len(), faults.join("\n"));
 }
 
 fn cases() -> Vec<Case> {
-    let is_full = std::env::var_os("BATON_FULL").is_some_and(|value| !value.is_empty());
     let changes = [
         Change::None,
         Change::Merge,
@@ -131,21 +99,13 @@ fn cases() -> Vec<Case> {
     ];
     let mut cases = Vec::new();
     for route in ROUTES {
-        let channels = match route {
-            OptOutRoute::Stop => &CHANNELS[1..3],
-            OptOutRoute::ImportedList | OptOutRoute::Complaint | OptOutRoute::Bounce => &CHANNELS[..4],
-            _ => &CHANNELS[..],
+        let channels: &[_] = match route {
+            OptOutRoute::Stop => &["whatsapp"],
+            OptOutRoute::ImportedList | OptOutRoute::Complaint | OptOutRoute::Bounce => &["whatsapp", "chat"],
+            _ => &["whatsapp", "chat", "push"],
         };
-        for (number, changes) in changes.into_iter().flat_map(|first| changes.map(|second| [first, second])).enumerate()
-        {
-            let chosen = if is_full { channels } else { &channels[number % channels.len()..][..1] };
-            cases.extend(chosen.iter().map(|&channel| Case {
-                channel,
-                route,
-                changes,
-                id: unique(),
-                address: String::new(),
-            }));
+        for &channel in channels {
+            cases.extend(changes.map(|change| Case { channel, route, change, id: unique(), address: String::new() }));
         }
     }
     cases
@@ -155,8 +115,7 @@ impl Case {
     /// The event that gives the customer an address that was never used.
     fn new_address(&mut self) -> pb::Event {
         let (name, address) = match self.channel {
-            "email" => ("email", format!("{}@example.org", unique())),
-            "sms" | "whatsapp" => ("phone", format!("+1415{}", unique())),
+            "whatsapp" => ("phone", format!("+1415{}", unique())),
             _ => ("chat_id", unique()),
         };
         self.address = address;
@@ -208,8 +167,8 @@ impl Case {
         shop.call(method, &request).await;
     }
 
-    async fn change(&mut self, shop: &RecipientFixture, change: Change) {
-        match change {
+    async fn apply_change(&mut self, shop: &RecipientFixture) {
+        match self.change {
             Change::None => {}
             Change::NewAddress => drop(shop.ingest([self.new_address()]).await),
             Change::UndatedImport => drop(shop.ingest(self.opt_in(true)).await),
@@ -236,7 +195,7 @@ impl Case {
 
     async fn faults(&self, shop: &RecipientFixture) -> Vec<String> {
         let mut faults = Vec::new();
-        for (kind, is_permitted) in ["offer", "receipt"].into_iter().zip(permitted(self.route, &self.changes)) {
+        for (kind, is_permitted) in ["offer", "receipt"].into_iter().zip(permitted(self.route, self.change)) {
             let received = shop.trigger(&self.id, &format!("{kind}-{}", self.channel)).await;
             if recipients(&received) != Vec::from_iter(is_permitted.then_some(&self.address)) {
                 faults.push(format!("{self:?}: the {kind} went to {:?}", recipients(&received)));

@@ -10,7 +10,7 @@ use serde_json::json;
 use tests::caller::TestCaller;
 use tests::forensics::files_with;
 
-use super::fixture::{RecipientFixture, consent, event, subscription, traits};
+use super::fixture::{RecipientFixture, consent, event, traits};
 use super::subscribers::FORM;
 
 const COPIES: &str = "---
@@ -160,60 +160,20 @@ async fn a_customer_with_corrupt_rows_can_be_erased() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_opt_out_outlasts_an_erasure_wherever_it_was_stored() {
+async fn an_erasure_lists_an_opt_out_for_a_removed_address_but_not_for_a_household() {
     let shop = RecipientFixture::start("").await;
-    for case in ["moved", "twice", "removed", "household"] {
-        let email = format!("{case}@example.org");
-        let address = |customer: &str, email| traits(customer, &json!({"email": email}));
-        let twin = format!("{case}-twin");
-        if case == "moved" {
-            shop.ingest([address(case, Some("old@example.org")), consent(case, "granted")]).await;
-            shop.operator.run("suppression add old@example.org --scope marketing --reason objection").await;
-            shop.ingest([address(case, Some(&email))]).await;
-        } else {
-            shop.ingest([address(case, Some(&email)), consent(case, "denied")]).await;
-        }
-        match case {
-            "twice" => shop.ingest([address(&twin, Some(&email))]).await,
-            "household" => shop.ingest([address(&twin, Some(&email)), consent(&twin, "granted")]).await,
-            "removed" => shop.ingest([address(case, None)]).await,
-            _ => Vec::new(),
-        };
-        shop.erase(case).await;
-        if case == "household" {
-            assert_eq!(shop.trigger(&twin, "offer-email").await.len(), 1);
-            continue;
-        }
-        shop.erase(&twin).await;
-        let new_id = format!("{case}-again");
-        shop.import_subscriber(&email, &new_id).await;
-        assert!(shop.trigger(&new_id, "offer-email").await.is_empty(), "{case}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_opt_out_just_after_the_erasure_applies_under_a_new_id() {
-    let shop = RecipientFixture::start("").await;
-    for (customer, opt_out) in
-        [("ada", consent("ada", "denied")), ("ben", subscription("ben", "offers", "unsubscribed"))]
-    {
+    for customer in ["ada", "ben"] {
         shop.join(customer).await;
-        shop.erase(customer).await;
-        shop.client.ingest(vec![opt_out]).await;
-        let new_id = format!("{customer}-again");
-        shop.import_subscriber(&format!("{customer}@example.org"), &new_id).await;
-        assert!(shop.trigger(&new_id, "offer-email").await.is_empty(), "{customer}");
+        shop.ingest([consent(customer, "denied")]).await;
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_import_skips_the_former_address_of_an_erased_customer() {
-    let shop = RecipientFixture::start("").await;
-    shop.join("ada").await;
-    shop.ingest([traits("ada", &json!({"email": "new@example.org"}))]).await;
-    shop.erase("ada").await;
-    let result = shop.import_subscriber("ada@example.org", "").await;
-    assert!(result["problem"].as_str().is_some_and(|problem| problem.contains("was erased")), "{result}");
+    shop.ingest([traits("ada", &json!({"email": null})), consent("ada-again", "granted")]).await;
+    shop.ingest([traits("twin", &json!({"email": "ben@example.org"})), consent("twin", "granted")]).await;
+    for customer in ["ada", "ben"] {
+        shop.erase(customer).await;
+    }
+    shop.ingest([traits("ada-again", &json!({"email": "ada@example.org"}))]).await;
+    assert!(shop.trigger("ada-again", "offer-email").await.is_empty());
+    assert_eq!(shop.trigger("twin", "offer-email").await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,7 +14,7 @@ use tests::events::{identify, track};
 use tests::fake_http::{FakeHttpServer, FakeResponse};
 use tests::waiting::eventually;
 
-pub(super) const CHANNELS: [&str; 5] = ["email", "sms", "whatsapp", "chat", "push"];
+const CHANNELS: [&str; 5] = ["email", "sms", "whatsapp", "chat", "push"];
 
 pub(super) const SHARD_COUNT: u32 = 3;
 

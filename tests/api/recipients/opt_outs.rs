@@ -1,4 +1,4 @@
-//! Which opt-ins reverse an opt-out, and what an opt-out survives, beyond the generated combinations.
+//! Which opt-ins reverse an opt-out, and what an opt-out survives, beyond the histories of `tests/model`.
 
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
@@ -89,22 +89,6 @@ async fn a_full_profile_accepts_an_opt_out() {
     }
     shop.ingest([subscription("ada", "*", "unsubscribed"), subscription("ada", "offers", "unsubscribed")]).await;
     assert!(shop.trigger("ada", "offer-email").await.is_empty());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_opt_out_at_a_former_address_follows_only_the_person_who_made_it() {
-    let shop = RecipientFixture::start("").await;
-    for customer in ["complains", "moves"] {
-        shop.join(customer).await;
-        let offer = shop.trigger(customer, "offer-email").await.remove(0);
-        shop.ingest([traits(customer, &json!({"email": format!("{customer}@example.com")}))]).await;
-        if customer == "complains" {
-            shop.operator.run(&format!("message report complains {} complained", offer.id)).await;
-        }
-    }
-    shop.operator.run("suppression add moves@example.org --reason successor").await;
-    assert!(shop.trigger("complains", "offer-email").await.is_empty());
-    assert_eq!(recipients(&shop.trigger("moves", "offer-email").await), ["moves@example.com"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -205,27 +189,6 @@ async fn a_lift_ends_the_opt_out_of_its_own_address_alone_even_after_an_erasure(
     assert_eq!(shop.trigger("new", "offer-email").await.len(), 1);
     shop.operator.run("customer merge old new --reason twice").await;
     assert!(shop.trigger("new", "offer-email").await.is_empty());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_double_opt_in_counts_after_a_merge_only_for_the_confirmed_address() {
-    let confirmation = "---
-{kind: Template, id: ask, subject: Confirm, text: '{{ context.mark }} {{ message.confirm_url }}'}
----
-{kind: Journey, id: ask, category: transactional, entry: {event: Joined},
-  steps: [{id: send, message: {channel: email, template: ask, confirm: {purpose: ads}}}]}";
-    let shop = RecipientFixture::start(confirmation).await;
-    for (customer, confirmed, offers) in [("ada", "ada@example.org", 1), ("bob", "other@example.org", 0)] {
-        let old = format!("{customer}-old");
-        shop.join(customer).await;
-        shop.ingest([consent(customer, "denied"), traits(&old, &json!({"email": confirmed}))]).await;
-        let request = shop.trigger(&old, "Joined").await.remove(0);
-        let page = shop.follow(&request, None).await;
-        let agreed = page.split(r#"name="agreed" value=""#).nth(1).unwrap().split('"').next().unwrap();
-        shop.follow(&request, Some(&format!("agreed={agreed}"))).await;
-        shop.operator.run(&format!("customer merge {old} {customer} --reason twice")).await;
-        assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,5 @@
 //! A subscriber and an account with the same address, each opt-out route under the account's id, and what happens next.
-//! A split and a `kill -9` come before that. Judged by the copies of a newsletter that each mailbox gets.
+//! Judged by the copies of a newsletter that each mailbox gets. Unlike `tests/model`, this test merges no subscribers.
 
 use std::collections::BTreeMap;
 
@@ -36,9 +36,8 @@ struct Mailbox {
 
 impl Mailbox {
     /// This model shares no code with Baton.
-    fn copies(&self, is_merging: bool) -> u64 {
-        let is_one_customer =
-            is_merging || matches!(self.beginning, Beginning::EventThenImport | Beginning::EventThenForm);
+    fn copies(&self) -> u64 {
+        let is_one_customer = matches!(self.beginning, Beginning::EventThenImport | Beginning::EventThenForm);
         match (self.account.route, self.sequel) {
             (_, Sequel::ErasureAndRepeatedImport) => 0,
             (OptOutRoute::None, _) => 2 - u64::from(is_one_customer),
@@ -46,7 +45,7 @@ impl Mailbox {
         }
     }
 
-    async fn begin(&self, shop: &RecipientFixture, is_merging: bool) {
+    async fn begin(&self, shop: &RecipientFixture) {
         let Case { id, address, .. } = &self.account;
         let identify = async || shop.ingest([traits(id, &json!({"email": address.to_uppercase()}))]).await;
         if matches!(self.beginning, Beginning::EventThenImport | Beginning::EventThenForm) {
@@ -59,11 +58,9 @@ impl Mailbox {
         }
         if self.beginning == Beginning::ImportThenImportedId {
             let problem = shop.import_subscriber(address, id).await["problem"].take();
-            assert_eq!(problem.is_null(), is_merging, "{problem}");
+            assert!(!problem.is_null(), "another customer has the address");
         }
-        if self.beginning != Beginning::ImportThenImportedId || !is_merging {
-            identify().await;
-        }
+        identify().await;
         shop.ingest([consent(id, "granted")]).await;
         self.account.opt_out(shop).await;
     }
@@ -89,7 +86,7 @@ fn mailboxes() -> Vec<Mailbox> {
             for sequel in [Sequel::RepeatedImport, Sequel::UnconfirmedSignUp, Sequel::ErasureAndRepeatedImport] {
                 let id = unique();
                 let address = format!("{id}@example.org");
-                let account = Case { channel: "email", route, changes: [Change::None; 2], id, address };
+                let account = Case { channel: "email", route, change: Change::None, id, address };
                 all.push(Mailbox { account, beginning, sequel });
             }
         }
@@ -97,21 +94,15 @@ fn mailboxes() -> Vec<Mailbox> {
     all
 }
 
-async fn check(setting: &str) {
-    let is_merging = setting == "on";
-    let settings = format!(
-        "cluster.merge_subscribers = '{setting}'
-        delivery.bounces_percent_max = 100
-        delivery.complaints_percent_max = 100"
-    );
-    let mut shop = RecipientFixture::with_settings(&settings, FORM).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn without_merging_a_mailbox_still_gets_nothing_after_a_no() {
+    let settings = "delivery.bounces_percent_max = 100\ndelivery.complaints_percent_max = 100";
+    let shop = RecipientFixture::with_settings(settings, FORM).await;
     let mailboxes = mailboxes();
-    stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.begin(&shop, is_merging))).await;
-    shop.crash().await;
-    shop.operator.run("cluster split --to-count 4 --wait").await;
+    stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.begin(&shop))).await;
     stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.go_on(&shop))).await;
 
-    let twice = mailboxes.iter().filter(|mailbox| mailbox.copies(is_merging) == 2).count();
+    let twice = mailboxes.iter().filter(|mailbox| mailbox.copies() == 2).count();
     let mut request = json!({"journey": "news", "files": [{"name": "news.yaml", "text": NEWSLETTER}]});
     let audience = loop {
         let mut page = shop.call("Journey/GetAudience", &request).await;
@@ -129,18 +120,7 @@ async fn check(setting: &str) {
     for message in shop.received_so_far("news") {
         *copies.entry(message.to.to_lowercase()).or_default() += 1;
     }
-    let is_wrong =
-        |it: &&Mailbox| copies.get(&it.account.address).copied().unwrap_or_default() != it.copies(is_merging);
+    let is_wrong = |it: &&Mailbox| copies.get(&it.account.address).copied().unwrap_or_default() != it.copies();
     let wrong: Vec<_> = mailboxes.iter().filter(is_wrong).collect();
     assert!(wrong.is_empty(), "{wrong:?}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_mailbox_gets_one_copy_and_nothing_after_a_no() {
-    check("on").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn without_merging_a_mailbox_still_gets_nothing_after_a_no() {
-    check("off").await;
 }
