@@ -97,8 +97,8 @@ impl Node {
         Ok(response.body)
     }
 
-    /// Ends a round: performs its operation on the cluster if it has one, sends the broadcasts, and returns all messages
-    /// of the round.
+    /// Ends a round: performs its operation on the cluster if it has one, sends the broadcasts, and returns all
+    /// messages of the round.
     pub async fn end_round(&mut self, round: usize, operation: Option<ClusterOperation>) -> Vec<Message> {
         if let Some(operation) = operation {
             self.perform(operation).await;

@@ -33,7 +33,7 @@ pub(crate) enum Order {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operation {
-    /// A service sends an event. If it is late, its timestamp is just before that many steps ago. Otherwise it has none.
+    /// A service sends an event. Only a late one has a timestamp, which is from just before that many steps ago.
     Send {
         id: Id,
         event: Event,

@@ -60,8 +60,8 @@ impl Model {
         record.entries.iter().map(applying).collect()
     }
 
-    /// The entries that follow the person. Their own subscription reverses them. Another holder's may, and so may a lift
-    /// at their current address.
+    /// The entries that follow the person. Their own subscription reverses them. Another holder's may, and so may a
+    /// lift at their current address.
     pub(super) fn entries_at_former_addresses(&self, id: Id) -> Vec<OptOut> {
         let customer = self.customer(id);
         let current = customer.address.map(|mailbox| self.list(mailbox));

@@ -19,7 +19,10 @@ impl World {
     pub(super) async fn perform(&self, node: &Node, operation: Operation) -> anyhow::Result<()> {
         let unique = format!("{}-{}", self.number, self.step());
         let channel = if self.script.uses_sms { "sms" } else { "email" };
-        let entry = |mailbox, cause| json!({"address": self.address(mailbox), "channel_type": channel, "cause": cause, "time": node.now});
+        let entry = |mailbox, cause| {
+            let address = self.address(mailbox);
+            json!({"address": address, "channel_type": channel, "cause": cause, "time": node.now})
+        };
         let reply = |mailbox, stopped: bool| {
             let opt_out = json!({"stopped": stopped, "by": "model"});
             json!({"channel_type": channel, "phone": self.address(mailbox), "opt_out": opt_out})
