@@ -8,8 +8,8 @@ use baton_model::value::{EncodedFields, Value};
 use baton_storage::records::{self, event_names};
 use jiff::Timestamp;
 
-use crate::golden::golden;
 use crate::samples::full_customer;
+use crate::section_rows::golden_without_page;
 use crate::{new_section_rows, stored, text};
 
 #[test]
@@ -28,7 +28,7 @@ fn inbox_positions_and_event_names_match_golden_bytes() {
 
     let mut written = new_section_rows(&customer, &decision);
     written.push(text(&event_names::write(&names)));
-    assert_eq!(written, golden("messages-1.txt", &written));
+    assert_eq!(written, golden_without_page("messages-1.txt"));
     let directory = tempfile::tempdir().unwrap();
     let read = stored(&directory, "messages-1.txt");
     assert_eq!(*records::load_customer(read.as_ref(), known.id()).unwrap().unwrap().sections().ledger, ledger);

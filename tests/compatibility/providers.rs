@@ -14,6 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::golden::golden;
 use crate::samples::full_customer;
+use crate::section_rows::golden_without_page;
 use crate::{new_section_rows, stored, text};
 
 #[test]
@@ -82,7 +83,7 @@ fn newer_reports_match_golden_bytes() {
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
     let written = new_section_rows(&customer, &decision);
-    assert_eq!(written, golden("reports-1.txt", &written));
+    assert_eq!(written, golden_without_page("reports-1.txt"));
     let directory = tempfile::tempdir().unwrap();
     let read = records::load_customer(stored(&directory, "reports-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*read.sections().ledger, ledger);

@@ -7,8 +7,8 @@ use baton_stats::{CounterKey, CounterKind, StatsScope};
 use baton_storage::records;
 
 use crate::analytics::check_statistics;
-use crate::golden::golden;
 use crate::samples::full_customer;
+use crate::section_rows::golden_without_page;
 use crate::{new_section_rows, stored};
 
 fn counters() -> impl Iterator<Item = (StatsScope, CounterKey)> {
@@ -41,7 +41,7 @@ fn opens_by_machines_match_golden_bytes() {
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
     let written = new_section_rows(&customer, &decision);
-    assert_eq!(written, golden("machine-opens-1.txt", &written));
+    assert_eq!(written, golden_without_page("machine-opens-1.txt"));
     let directory = tempfile::tempdir().unwrap();
     let read = records::load_customer(stored(&directory, "machine-opens-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*read.sections().ledger, ledger);

@@ -51,3 +51,9 @@ pub(crate) fn new_section_rows(customer: &Customer, decision: &Decision) -> Vec<
     let known = [rows(), crate::golden_rows("records-4.txt")].concat();
     section_rows(customer, decision).iter().filter(|row| !known.contains(row)).map(text).collect()
 }
+
+/// The lines of such a golden file without the empty page of the event index, which only that layout has.
+pub(crate) fn golden_without_page(name: &str) -> Vec<String> {
+    let is_page = |row: &RowWrite| matches!(records::customer_row(&row.key), Some((_, CustomerPart::EventPage(_))));
+    crate::golden_rows(name).iter().filter(|row| !is_page(row)).map(text).collect()
+}

@@ -16,6 +16,7 @@ use jiff::tz::TimeZone;
 
 use crate::golden::golden;
 use crate::samples::full_customer;
+use crate::section_rows::golden_without_page;
 use crate::{decision_writes, golden_rows, new_section_rows, stored, text};
 
 fn variant() -> VariantRef {
@@ -158,7 +159,7 @@ fn unknown_messages_match_golden_bytes() {
         amount: CounterValue::from_count(1),
     });
     written.push(text(&records::journal_write(1, &entry)));
-    assert_eq!(written, golden("unknown-1.txt", &written));
+    assert_eq!(written, golden_without_page("unknown-1.txt"));
     let loaded = records::load_customer(stored(&directory, "unknown-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*loaded.sections().ledger, ledger);
 }

@@ -1,6 +1,7 @@
 //! Tests the background conversion of stored customers from a row for each section to a base row, across leader
 //! changes. `Fixture` runs one shard with a fake replica, which is marked as converted at first.
 
+use baton_customer::{Customer, CustomerHead, CustomerSections};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{self, CustomerScan, ScanDetail};
 
@@ -23,12 +24,14 @@ fn recorded_rows(id: &str) -> Vec<RowWrite> {
     std::fs::read_to_string(RECORDED).unwrap().lines().filter_map(row).collect()
 }
 
-/// Returns the state of every customer that a scan finds.
+/// Returns the state of every customer that a scan finds, without the head, whose counters may lag in a scan.
 fn states(fixture: &Fixture) -> Vec<String> {
     let rows = fixture.replica.rows();
-    CustomerScan::new(&rows, None, ScanDetail::State)
-        .map(|customer| format!("{:?}", customer.unwrap().sections()))
-        .collect()
+    let state = |customer: Customer| {
+        let sections = CustomerSections { head: &CustomerHead::default(), ..customer.sections() };
+        format!("{} {sections:?}", customer.id())
+    };
+    CustomerScan::new(&rows, None, ScanDetail::State).map(|customer| state(customer.unwrap())).collect()
 }
 
 #[test]

@@ -29,9 +29,12 @@ fn each_kind_of_message_shows_its_recipient_and_content() {
         headers: [login].into(),
         body: data,
     };
-    check(RenderedMessage::Note(note), r#"{"data":{"cart":820982911946154508},"text":"Hi","to":"+43 1"}"#);
+    check(
+        RenderedMessage::Note(note),
+        r#"{"approximate":false,"data":{"cart":820982911946154508},"text":"Hi","to":"+43 1"}"#,
+    );
     check(
         RenderedMessage::Request(call),
-        r#"{"data":{"cart":820982911946154508},"to":"POST https://crm.example/ada"}"#,
+        r#"{"approximate":false,"data":{"cart":820982911946154508},"to":"POST https://crm.example/ada"}"#,
     );
 }
