@@ -10,8 +10,8 @@ use crate::number::{ArithmeticOperation, LiquidNumber};
 
 /// Applies an operation. Returns `None` if an operand or the result does not fit 28 digits or decimal places.
 pub(crate) fn compute(left: LiquidNumber, operation: ArithmeticOperation, right: LiquidNumber) -> Option<f64> {
-    let left = Decimal::from_str_exact(&left.to_string()).ok()?.normalize();
-    let right = Decimal::from_str_exact(&right.to_string()).ok()?.normalize();
+    let left = Decimal::from_str_exact(&digits(left)).ok()?;
+    let right = Decimal::from_str_exact(&digits(right)).ok()?;
     let result = match operation {
         ArithmeticOperation::Plus => left.checked_add(right)?,
         ArithmeticOperation::Minus => left.checked_sub(right)?,
@@ -29,7 +29,7 @@ pub(crate) fn compute(left: LiquidNumber, operation: ArithmeticOperation, right:
 
 /// Rounds to `places` decimal places, half away from zero. Returns `None` if the whole part has too many digits.
 pub(crate) fn round(number: LiquidNumber, places: u32) -> Option<String> {
-    let decimal: Decimal = number.to_string().parse().ok()?;
+    let decimal: Decimal = digits(number).parse().ok()?;
     Some(decimal.round_dp_with_strategy(places, RoundingStrategy::MidpointAwayFromZero).normalize().to_string())
 }
 
@@ -37,9 +37,17 @@ pub(crate) fn round(number: LiquidNumber, places: u32) -> Option<String> {
 /// after it.
 pub(crate) fn to_parts(number: LiquidNumber, places: u32) -> Option<(bool, String, String)> {
     let rounded = round(number, places)?;
-    let digits = rounded.trim_start_matches('-');
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let unsigned = rounded.trim_start_matches('-');
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
     Some((rounded.starts_with('-'), whole.to_owned(), format!("{fraction:0<0$}", places as usize)))
+}
+
+/// The shortest decimal form of a number. Its own `Display` can show all the digits of a large float.
+fn digits(number: LiquidNumber) -> String {
+    match number {
+        LiquidNumber::Integer(whole) => whole.to_string(),
+        LiquidNumber::Float { to_f64: value, .. } => value.to_string(),
+    }
 }
 
 /// Divides the digits as floats, because a decimal quotient has only 28 places, and a small one would lose digits.
