@@ -232,6 +232,7 @@ mod tests {
                 state: state.to_owned(),
                 state_time: Some(time(9)),
                 reason: "render".to_owned(),
+                refused_by: "render".to_owned(),
                 detail: "`customer.name` has no value for customer `ana`".to_owned(),
                 attempts,
                 ..Default::default()
