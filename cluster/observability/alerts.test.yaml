@@ -38,6 +38,7 @@ tests:
       - {series: 'baton_timers_fired_total{instance="a"}', values: "0+600x200"}
       - {series: 'baton_timers_late_total{instance="a"}', values: "0+1x200"}
       - {series: 'baton_wake_source_violations_total{instance="a"}', values: "0x200"}
+      - {series: 'baton_failed_decisions_total{instance="a"}', values: "0x200"}
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3h, exp_samples: []}
@@ -107,6 +108,7 @@ tests:
       - {series: 'baton_archive_age_seconds{instance="a"}', values: "0+60x120"}
       - {series: 'baton_merge_age_seconds{instance="a"}', values: "3600+60x120"}
       - {series: 'baton_wake_source_violations_total{instance="a"}', values: "0x30 1x90"}
+      - {series: 'baton_failed_decisions_total{instance="a"}', values: "0x30 1x90"}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 1h
@@ -123,6 +125,7 @@ tests:
           - {labels: '{alertname="BatonArchiveBehind"}', value: 1}
           - {labels: '{alertname="BatonMergeStuck"}', value: 1}
           - {labels: '{alertname="BatonEnrolmentsAsleep"}', value: 1}
+          - {labels: '{alertname="BatonDecisionsFail"}', value: 1}
 
   - name: an upgrade that was not finished
     interval: 5m

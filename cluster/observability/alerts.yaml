@@ -294,6 +294,12 @@ groups:
         annotations:
           summary: "Some enrolments are stuck with nothing to wake them: please report this as a bug"
           read: "docs/operations/troubleshooting.md#collect-diagnostics-for-support"
+      - alert: BatonDecisionsFail
+        expr: increase(baton_failed_decisions_total[1d]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A decision panicked or broke an invariant, and its customer may be parked: please report this bug"
+          read: "docs/operations/troubleshooting.md#a-customer-is-parked"
       - alert: BatonJobFails
         expr: baton_job_failing == 1
         for: 5m
