@@ -131,8 +131,9 @@ fn candidate(
 fn situations_after(before: &Model, after: &Model, names: &[String]) -> Vec<String> {
     let name = &names[names.len() - 1];
     let mut situations = vec![name.clone()];
-    if after.figures().revenue != 0 {
-        situations.push(format!("{name} adds {}", after.figures().revenue - before.figures().revenue));
+    let revenue = after.figures().revenue;
+    if revenue != 0 {
+        situations.push(format!("{name} makes revenue {:?}", revenue.cmp(&before.figures().revenue)));
     }
     for verdict in after.verdicts.iter().filter(|it| it.kind == MessageKind::Newsletter && it.arrives == Truth::No) {
         if let Some(first) = verdict.obstacles.iter().find(|it| it.holds.is_certain())

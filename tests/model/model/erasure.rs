@@ -3,7 +3,7 @@
 use super::customer::{Customer, State};
 use super::statement::{Cause, OptOut};
 use super::{Model, Truth, require};
-use crate::operation::Id;
+use crate::operation::{Id, Mailbox};
 
 impl Model {
     /// Erases all ids of a customer. Each keeps the person's opt-outs, and the statistics keep their counts.
@@ -54,10 +54,13 @@ impl Model {
         Some(())
     }
 
-    /// It is kept for the id, and listed for the last address even if that is shared.
+    /// It is kept for the id, and listed for the last address even if that is shared. The record of an alias may have
+    /// another of the person's addresses.
     pub(super) fn opt_out_after_erasure(&mut self, id: Id, opt_out: &OptOut) {
         let opt_out = opt_out.clone().through("its arrival after an erasure");
-        if let Some((mailbox, is_recorded)) = self.customer(id).erased_address {
+        self.opt_out(id, &opt_out);
+        let Some((last, is_recorded)) = self.customer(id).erased_address else { return };
+        for mailbox in Mailbox::ALL.into_iter().filter(|mailbox| *mailbox == last || !is_recorded.is_certain()) {
             // An address has one entry for each cause and scope, so this may take the place of an unsubscribe.
             for entry in self.list_mut(mailbox).entries.iter_mut().filter(|entry| entry.cause == Cause::Unsubscribe) {
                 entry.cause = Cause::Erasure;
@@ -66,7 +69,6 @@ impl Model {
             self.add_entry(mailbox, entry.through("the list"));
             self.add_entry(mailbox, self.new_opt_out(Cause::Erasure).holding(Truth::Maybe));
         }
-        self.opt_out(id, &opt_out);
     }
 
     /// Lists a customer's opt-outs for their address, unless another customer with that address has opted in. An entry

@@ -62,13 +62,17 @@ impl Model {
         Some(())
     }
 
-    /// A subscription also lifts the unsubscribes at the customer's current address. One with an earlier time may.
+    /// A subscription also lifts the unsubscribes at the customer's current address. One with an earlier time may, and
+    /// so may the customer's earlier ones, which they have made at another address.
     pub(super) fn opt_in(&mut self, id: Id, grants: &[Grant], proof: Proof, at: Time, holds: Truth) {
         for &grant in grants {
             let opt_in = OptIn { grant, proof, at, holds, step: self.step };
             self.customer_mut(id).opt_ins.push(opt_in);
             if let Some(mailbox) = self.customer(id).address {
                 let holds = holds & Truth::certain_if(at == self.now());
+                let own = self.customer(id).opt_ins.iter().map(|it| OptIn { holds: Truth::Maybe, ..*it });
+                let new: Vec<_> = own.filter(|it| !self.list(mailbox).opt_ins.contains(it)).collect();
+                self.list_mut(mailbox).opt_ins.extend(new);
                 self.list_mut(mailbox).opt_ins.push(OptIn { holds, ..opt_in });
             }
         }

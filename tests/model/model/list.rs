@@ -13,7 +13,7 @@ pub(crate) struct AddressRecord {
     pub(super) recipients: Vec<(usize, Id)>,
     /// The opt-ins of customers who had the address then.
     pub(super) opt_ins: Vec<OptIn>,
-    /// The time of the last START, or of the last lift of a STOP or an unsubscribe.
+    /// The time of the last lift or START.
     pub(super) lifted_at: Option<Time>,
     /// Whether an erased customer has had the address.
     pub(super) is_erased: Truth,
@@ -84,10 +84,7 @@ impl Model {
     pub(super) fn lift(&mut self, mailbox: Mailbox, is_lifted: impl Fn(Cause) -> bool) {
         let now = self.now();
         let record = self.list_mut(mailbox);
-        let is_own_choice = |entry: &OptOut| !entry.cause.is_ban() || entry.cause == Cause::Stop;
-        if !is_lifted(Cause::Unsubscribe) || record.entries.iter().any(is_own_choice) {
-            record.lifted_at = Some(now);
-        }
+        record.lifted_at = Some(now);
         record.entries.retain(|entry| !is_lifted(entry.cause));
         self.doubt_inherited_opt_outs();
     }

@@ -82,8 +82,12 @@ impl Model {
                 let is_untouched = current.is_none_or(|current| {
                     !entry.is_reversed_by(&current.opt_ins).is_possible() && current.lifted_at < Some(entry.at)
                 });
+                // Entries with the same cause are stored as one, which may keep the time of another.
+                let is_distinct = record.entries.iter().all(|it| it.cause != entry.cause || it.is_same(entry));
                 let holds = former.was_theirs
-                    & Truth::certain_if(is_theirs && is_untouched && record.is_active(entry).is_certain())
+                    & Truth::certain_if(
+                        is_theirs && is_untouched && is_distinct && record.is_active(entry).is_certain(),
+                    )
                     & !entry.is_reversed_by(&customer.opt_ins);
                 following.push(entry.holding(holds).through("a change of address"));
             }
