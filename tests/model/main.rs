@@ -30,13 +30,17 @@ use script::Script;
 use tally::Tally;
 use world::Failure;
 
+/// The seed of a single run. Only runs for a given time explore, so that an older fault fails nobody's change.
+const SEED: u64 = 51;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn generated_histories_agree_with_the_model() {
     let wanted_faults = env::var("BATON_MODEL_FAULTS").unwrap_or_default();
     let avoided = KnownFault::all_except(&wanted_faults);
     let seconds = env::var("BATON_MODEL_SECONDS").map_or(0, |seconds| seconds.parse().unwrap());
     let end = Instant::now() + Duration::from_secs(seconds);
-    let first_seed = env::var("BATON_SEED").map_or_else(|_| seed_of_commit(), |seed| seed.parse().unwrap());
+    let default_seed = if seconds == 0 { SEED } else { seed_of_commit() };
+    let first_seed = env::var("BATON_SEED").map_or(default_seed, |seed| seed.parse().unwrap());
     for seed in first_seed.. {
         let faults =
             if wanted_faults.is_empty() { String::new() } else { format!(" BATON_MODEL_FAULTS={wanted_faults}") };
