@@ -39,10 +39,14 @@ pub fn read_small_file(path: &Path, bytes_max: u64) -> io::Result<String> {
 }
 
 /// Reads all of a text. Fails with [`InvalidText`] at an invalid byte or a NUL, which is how UTF-16 without a byte
-/// order mark shows.
-pub fn read(input: impl Read) -> io::Result<String> {
-    let bytes = read_bytes(input)?;
-    let valid = bytes.utf8_chunks().next().and_then(|chunk| chunk.valid().split('\0').next()).unwrap_or_default();
+/// order mark shows. In UTF-16, a replacement character counts as invalid, because damaged characters become one.
+pub fn read(mut input: impl Read) -> io::Result<String> {
+    let mut raw = Vec::new();
+    input.read_to_end(&mut raw)?;
+    let is_utf16 = Encoding::for_bom(&raw).is_some_and(|(marked, _)| marked != UTF_8);
+    let is_invalid = |character| character == '\0' || (is_utf16 && character == char::REPLACEMENT_CHARACTER);
+    let bytes = read_bytes(&raw[..])?;
+    let valid = bytes.utf8_chunks().next().and_then(|chunk| chunk.valid().split(is_invalid).next()).unwrap_or_default();
     if valid.len() < bytes.len() {
         return Err(io::Error::new(ErrorKind::InvalidData, InvalidText { line: valid.split('\n').count() }));
     }
