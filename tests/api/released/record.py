@@ -8,6 +8,8 @@ with `cluster.format_max = N`, through the chapters of a short story that this f
 chapter to CHAPTERS that stores what the format adds, and let it name the commands that show those data.
 """
 
+from __future__ import annotations
+
 import json
 import os
 import re
@@ -17,7 +19,11 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any, Self
+
+Json = Any
 
 CONFIG = """\
 [node]
@@ -56,15 +62,15 @@ LATER = "2026-03-08T12:00:00Z"
 CUSTOMERS = [f"c-{number:02}" for number in range(12)]
 
 
-def email(customer):
+def email(customer: str) -> str:
     return f"{customer}@example.com"
 
 
-def phone(customer):
+def phone(customer: str) -> str:
     return f"+49151000000{customer[-2:]}"
 
 
-def journeys(node, answers):
+def journeys(node: Node, answers: Json) -> None:
     """Finished, waiting and deferred messages, approvals, a segment, a list, and opt-outs in profiles."""
     node.apply("""
 {kind: Channel, id: email, type: email}
@@ -112,7 +118,7 @@ def journeys(node, answers):
     answers["later"]["silent"] += [email("c-01"), phone("c-01"), email("c-02"), phone("c-02"), email("c-03")]
 
 
-def stated_times(node, answers):
+def stated_times(node: Node, answers: Json) -> None:
     """A trait that arrives late, a bounce of a former address, and a schedule that has been served."""
     node.apply("""
 {kind: Journey, id: weekly, category: service, entry: {schedule: {cron: "0 9 * * tue", audience: {segment: teams}}},
@@ -125,7 +131,7 @@ def stated_times(node, answers):
     answers["later"]["silent"].append(email("c-04"))
 
 
-def links_and_keys(node, answers):
+def links_and_keys(node: Node, answers: Json) -> None:
     """Translations, a message on two channels, support actions, an API key and an unsubscribe link."""
     node.apply("""
 {kind: Topic, id: tips, default: subscribed, name: Tips, description: How to brew}
@@ -147,7 +153,7 @@ def links_and_keys(node, answers):
     answers["opt_outs"]["link"] = next(sent["unsubscribe_url"] for sent in node.sent() if sent["to"] == email("c-08"))
 
 
-def sources(node, answers):
+def sources(node: Node, answers: Json) -> None:
     """A source that finds a customer by address."""
     node.apply("""
 {kind: Source, id: desk, webhook: {}, events: [{customer: [{trait: email, is: item.email}], event: Ticket Opened,
@@ -156,7 +162,7 @@ def sources(node, answers):
     node.post(f"http://{node.public}/in/desk", {"id": "t-2", "email": email("c-09")}, answers["key"])
 
 
-def suppressions(node, answers):
+def suppressions(node: Node, answers: Json) -> None:
     """A STOP reply, a merge, an erasure and a consumer of the feed."""
     node.run("feed", "create", "crm", "--types", "permissions,suppression")
     node.run("message", "opt-out", phone("c-07"), "--stop")
@@ -172,7 +178,7 @@ def suppressions(node, answers):
     answers["commands"] += [["customer", "get", "twin"], ["erasure", "list"], ["suppression", "list"]]
 
 
-def revenue_and_codes(node, answers):
+def revenue_and_codes(node: Node, answers: Json) -> None:
     """Orders with keys, a refund, codes whose reminders are waiting, and a fan-out."""
     (node.directory / "codes.csv").write_text("Code\n" + "".join(f"TEA-{number}\n" for number in range(8)))
     node.run("code", "upload", "thanks", "codes.csv")
@@ -196,7 +202,7 @@ def revenue_and_codes(node, answers):
     answers["commands"] += [["code", "list"], ["journey", "stats", "offer"], ["insights", "--month", "2026-03"]]
 
 
-def parked_customer(node, answers):
+def parked_customer(node: Node, answers: Json) -> None:
     """A stored event of a parked customer."""
     node.apply("""
 {kind: Journey, id: inject-panic, category: service, entry: {event: Broke}, steps: [{id: done, exit: done}]}
@@ -224,7 +230,7 @@ CHAPTERS = [
 class Node:
     """A running node, whose files are in `directory`."""
 
-    def __init__(self, binary, directory, data_format):
+    def __init__(self, binary: str, directory: Path, data_format: int) -> None:
         self.binary = binary
         self.directory = directory
         self.events = 0
@@ -234,7 +240,7 @@ class Node:
             command = [binary, "serve", "--init", "--config", "node.toml"]
             self.process = subprocess.Popen(command, cwd=directory, env=self.env, stdout=output, stderr=output)
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         log = self.directory / "node.log"
         listening = json.loads(wait_until(lambda: re.search(r".*the node is listening.*\n", log.read_text()))[0])
         self.endpoint = f"http://{listening['grpc']}"
@@ -242,48 +248,48 @@ class Node:
         self.run("cluster", "health", "--wait=1m")
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.process.kill()
         self.process.wait()
 
-    def run(self, *args, endpoint=None):
+    def run(self, *args: str, endpoint: str | None = None) -> Json:
         command = [self.binary, *args, "--endpoint", endpoint or self.endpoint, "--output", "json"]
         return json.loads(subprocess.check_output(command, cwd=self.directory, env=self.env))
 
-    def post(self, url, body, key=None):
+    def post(self, url: str, body: Json, key: str | None = None) -> Json:
         headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {key}"} if key else {})
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         return json.load(opener.open(urllib.request.Request(url, json.dumps(body).encode(), headers)))
 
-    def apply(self, documents):
+    def apply(self, documents: str) -> None:
         (self.directory / "documents.yaml").write_text(documents)
         self.run("apply", "-f", "documents.yaml")
 
-    def advance(self, to):
+    def advance(self, to: str) -> None:
         self.run("cluster", "advance-clock", to)
 
-    def ingest(self, customer, store_if_parked=False, **fields):
+    def ingest(self, customer: str, store_if_parked: bool = False, **fields: Json) -> Json:
         self.events += 1
         event = {"customer_id": customer, "message_id": f"e-{self.events}", **fields}
         request = {"events": [event], "store_if_parked": store_if_parked}
         return self.post(f"{self.endpoint}/baton.v1.EventService/Ingest", request)["results"][0]
 
-    def track(self, customer, name, **properties):
+    def track(self, customer: str, name: str, **properties: Json) -> None:
         result = self.ingest(customer, type="EVENT_TYPE_TRACK", name=name, properties=properties)
         assert "accepted" in result, result
 
-    def identify(self, customer, timestamp="", **traits):
+    def identify(self, customer: str, timestamp: str = "", **traits: Json) -> None:
         result = self.ingest(customer, type="EVENT_TYPE_IDENTIFY", timestamp=timestamp, traits=traits)
         assert "accepted" in result, result
 
-    def first_message(self, customer):
+    def first_message(self, customer: str) -> Json:
         return self.run("message", "list", "--customer", customer)["messages"][-1]["id"]
 
-    def sent(self):
+    def sent(self) -> list[Json]:
         return [json.loads(line)["message"] for line in (self.directory / "messages.jsonl").read_text().splitlines()]
 
 
-def wait_until(check):
+def wait_until(check: Callable[[], Any]) -> Any:
     deadline = time.monotonic() + 60
     while not (result := check()):
         assert time.monotonic() < deadline, "the node did not get there within a minute"
@@ -291,7 +297,7 @@ def wait_until(check):
     return result
 
 
-def tell_story(node, data_format):
+def tell_story(node: Node, data_format: int) -> Json:
     """Runs the chapters, takes a backup, and returns the node's answers."""
     answers = {"time": KILLED_AT, "commands": [], "opt_outs": {}, "later": {"time": LATER, "silent": []}}
     for first_format, chapter in CHAPTERS:
@@ -316,7 +322,7 @@ def tell_story(node, data_format):
     return answers
 
 
-def record(binary, data_format, directory):
+def record(binary: str, data_format: int, directory: Path) -> None:
     (directory / "node.toml").write_text(CONFIG + (ARCHIVE_CONFIG if data_format >= 9 else ""))
     with Node(binary, directory, data_format) as node:
         answers = tell_story(node, data_format)
@@ -338,7 +344,8 @@ def record(binary, data_format, directory):
     names = [name for name in ["node.toml", "answers.json", "data", "backup", "archive"] if (directory / name).exists()]
     target = Path(__file__).resolve().with_name(f"format-{data_format}.tar.gz")
     anonymous = ["--owner=0", "--group=0", "--numeric-owner"]
-    subprocess.run(["tar", "--sparse", "--exclude=*.sock", *anonymous, "-czf", target, *names], cwd=directory, check=True)
+    command = ["tar", "--sparse", "--exclude=*.sock", *anonymous, "-czf", str(target), *names]
+    subprocess.run(command, cwd=directory, check=True)
 
 
 if __name__ == "__main__":
