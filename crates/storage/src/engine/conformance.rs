@@ -342,18 +342,27 @@ fn recreated_keyspaces_are_empty(fixture: Fixture) {
     assert_eq!(all_rows(&*fixture.reopen().keyspace("k")), "b=2");
 }
 
-/// The drop is the last change before the reopening, and the new keyspace is the first change after it.
+/// The drops are the last changes before the reopening, and the new keyspaces are the first after it. There are enough
+/// of them for fjall to compact its list of keyspaces.
 fn a_keyspace_that_follows_a_dropped_one_survives(fixture: Fixture) {
-    fixture.keyspace("kept").write(&[put("a", "1")]).unwrap();
-    drop(fixture.keyspace("dropped"));
-    fixture.records.drop_keyspace(&KeyspaceName::new("dropped").unwrap()).unwrap();
+    let names = ["a", "b", "c", "d", "e", "f"];
+    let dropped = names.map(|name| format!("dropped-{name}"));
+    for name in &dropped {
+        drop(fixture.keyspace(name));
+    }
+    for name in &dropped {
+        fixture.records.drop_keyspace(&KeyspaceName::new(name).unwrap()).unwrap();
+    }
+    let fixture = fixture.reopen();
+    for name in names {
+        fixture.keyspace(name).write(&[put("key", name)]).unwrap();
+    }
     fixture.records.persist().unwrap();
     let fixture = fixture.reopen();
-    fixture.keyspace("new").write(&[put("b", "2")]).unwrap();
-    fixture.records.persist().unwrap();
-    let fixture = fixture.reopen();
-    assert_eq!(fixture.names(), ["kept", "new"]);
-    assert_eq!(all_rows(&*fixture.keyspace("new")), "b=2");
+    assert_eq!(fixture.names(), names);
+    for name in names {
+        assert_eq!(all_rows(&*fixture.keyspace(name)), format!("key={name}"));
+    }
 }
 
 fn rows_survive_a_reopen(fixture: Fixture) {
