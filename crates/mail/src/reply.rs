@@ -36,7 +36,7 @@ pub(crate) fn read(email: &MimePart<'_>, parts: &[MimePart<'_>], text: String) -
         headers: email.headers().map(|(name, value)| (name.to_owned(), decoded(name, value))).collect(),
         is_automatic: is_read_receipt
             || AUTOMATIC_SUBJECTS.iter().any(|start| subject.starts_with(start))
-            || email.headers().any(|(name, value)| marks_automatic(name, value)),
+            || has_automatic_headers(email.headers()),
     })
 }
 
@@ -50,14 +50,39 @@ fn decoded(name: &str, value: &str) -> String {
     MessageStream::new(line.as_bytes()).parse_unstructured().as_text().unwrap_or(value).to_owned()
 }
 
+/// Whether the names and values of an email's headers mark it as automatic.
+///
+/// Exchange adds `Auto-Submitted: auto-generated` and `Resent-From` to a person's email when it redirects it, so that
+/// pair does not count. Every other mark still does, such as an out-of-office notice's `auto-replied`.
+pub fn has_automatic_headers<'h>(headers: impl IntoIterator<Item = (&'h str, &'h str)>) -> bool {
+    let mut is_generated = false;
+    let mut is_redirected = false;
+    for (name, value) in headers {
+        if name.eq_ignore_ascii_case("auto-submitted") && keyword(value) == "auto-generated" {
+            is_generated = true;
+        } else if marks_automatic(name, value) {
+            return true;
+        }
+        is_redirected |= name.eq_ignore_ascii_case("resent-from");
+    }
+    is_generated && !is_redirected
+}
+
 /// Whether a header marks an email as automatic: that of RFC 3834, or an older one that autoresponders still use.
 /// `Precedence: list` does not, because mailing lists add it to emails that people wrote.
+///
+/// One header cannot show that an email was only redirected. Use [`has_automatic_headers`] to judge an email.
 pub fn marks_automatic(name: &str, value: &str) -> bool {
-    let word = value.split([';', '(']).next().unwrap_or_default().trim().to_ascii_lowercase();
+    let word = keyword(value);
     match name.to_ascii_lowercase().as_str() {
         "auto-submitted" | "x-autoreply" | "x-autorespond" | "x-autoresponder" => !matches!(&*word, "no" | "false"),
         "precedence" | "x-precedence" => matches!(&*word, "auto_reply" | "bulk" | "junk"),
         "return-path" => word == "<>",
         _ => false,
     }
+}
+
+/// Returns a header's value in lower case, without its parameters and comments.
+fn keyword(value: &str) -> String {
+    value.split([';', '(']).next().unwrap_or_default().trim().to_ascii_lowercase()
 }

@@ -139,7 +139,7 @@ pub(crate) fn read(email: &MimePart<'_>, parts: &[MimePart<'_>], text: &str) -> 
 fn is_from_program(email: &MimePart<'_>) -> bool {
     email.media_type() == "multipart/report"
         || email.sender().is_none_or(|sender| sender.to_lowercase().starts_with("postmaster@"))
-        || email.headers().any(|(name, value)| crate::marks_automatic(name, value))
+        || crate::has_automatic_headers(email.headers())
 }
 
 /// Whether an email without status fields is a bounce. A person may write from `postmaster`, and an autoresponder has

@@ -103,6 +103,28 @@ fn a_person_who_writes_of_a_failed_delivery_is_not_a_bounce() {
 }
 
 #[test]
+fn a_redirected_email_is_automatic_only_if_it_was_before() {
+    let redirected = "Resent-From: <hello@shop.example>\nAuto-Submitted: auto-generated";
+    for (headers, expected) in [
+        (redirected.to_owned(), false),
+        ("auto-submitted: Auto-Generated (rule)\nRESENT-FROM: hello@shop.example".to_owned(), false),
+        ("Auto-Submitted: auto-generated".to_owned(), true),
+        ("Resent-From: <hello@shop.example>\nAuto-Submitted: auto-replied".to_owned(), true),
+        (format!("{redirected}\nAuto-Submitted: auto-replied"), true),
+        (format!("X-Autoreply: yes\n{redirected}"), true),
+        (format!("{redirected}\nPrecedence: bulk"), true),
+        (format!("{redirected}\nReturn-Path: <>"), true),
+        (format!("{redirected}\nSubject: Automatic reply: Tea"), true),
+    ] {
+        let read = reply(format!("From: ada@b.example\n{headers}\n\nHello").as_bytes());
+        assert_eq!(read.is_automatic, expected, "{headers}");
+    }
+    let bounce = "Content-Type: message/delivery-status\n\nFinal-Recipient: rfc822; a@b.example\nAction: failed";
+    let attached = format!("From: ada@b.example\n{redirected}\n{}", multipart("mixed", &["\nWhy this?", bounce]));
+    assert_eq!(reply(attached.as_bytes()).text, "Why this?");
+}
+
+#[test]
 fn a_reply_keeps_its_words_and_the_names_of_its_files() {
     let html = "Content-Type: text/html; charset=iso-8859-1\nContent-Transfer-Encoding: quoted-printable\n\n\
                 <style>p {}</style><p>Gr=FC=DFe &amp; <a href=3D\"https://b.example/\">this</a></p><blockquote>Tea?</blockquote>";
