@@ -14,6 +14,8 @@ mod mime;
 pub mod reference;
 mod reply;
 mod report;
+mod smtp_stage;
+mod wording;
 
 pub use diagnosis::is_dead_address;
 pub use html::html_to_text;

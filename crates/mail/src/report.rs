@@ -1,7 +1,7 @@
 //! Reads a mail server's report: a delivery status notification (RFC 3464), a feedback report (RFC 5965), or a bounce
 //! that is only prose.
 
-use crate::diagnosis::is_dead_address;
+use crate::diagnosis::diagnose;
 use crate::mime::MimePart;
 use crate::reference;
 
@@ -91,8 +91,11 @@ pub struct RecipientStatus {
 /// What a report says about a recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecipientOutcome {
-    /// The mailbox or its domain does not exist.
+    /// The mailbox or its domain does not exist. An enhanced status code proves it (5.1.1, 5.1.2, 5.1.3, 5.1.6 or
+    /// 5.1.10), and nothing in the report contradicts that code.
     DeadAddress,
+    /// The report's wording says that the mailbox or its domain does not exist, but no status code proves it.
+    SuspectedDeadAddress,
     /// The server has given up for another reason.
     Undelivered,
     /// The server keeps trying.
@@ -181,25 +184,43 @@ fn complaint(addresses: Vec<String>, kind: &str) -> RecipientStatus {
 fn from_status_fields(text: &str, explanation: &str) -> Vec<RecipientStatus> {
     let groups = text.split("\n\n").flat_map(|group| Fields::new(group).split_recipients());
     let groups: Vec<_> = groups.filter(|group| group.first("action").is_some()).take(ITEMS_MAX).collect();
-    // The prose can be attributed only if there is one recipient.
-    let prose = if groups.len() == 1 { explanation } else { "" };
+    let sections = sections(explanation);
     let read = |group: &Fields| {
+        let named = ["original-recipient", "final-recipient"].into_iter().filter_map(|name| group.first(name));
+        let addresses: Vec<_> = named.flat_map(addresses_in).collect();
+        let section = sections.iter().find(|(known, _)| known.iter().any(|address| addresses.contains(address)));
+        let prose = if groups.len() == 1 { explanation } else { section.map_or("", |(_, text)| text) };
         let code = group.first("status").and_then(|status| status.split_whitespace().next()).unwrap_or_default();
-        let diagnostic = group.first("diagnostic-code");
-        let detail = format!("{} ({code})", diagnostic.unwrap_or(prose));
+        let reason = group.first("diagnostic-code").unwrap_or(prose);
         let outcome = match group.first("action")?.split_whitespace().next()?.to_ascii_lowercase().as_str() {
             "delayed" => RecipientOutcome::Delayed,
             "delivered" | "relayed" | "expanded" => RecipientOutcome::Delivered,
-            _ => failure(&detail, prose),
+            _ => diagnose(reason, code, prose),
         };
-        let named = ["original-recipient", "final-recipient"].into_iter().filter_map(|name| group.first(name));
-        Some(RecipientStatus { addresses: named.flat_map(addresses_in).collect(), outcome, detail: summary(&detail) })
+        Some(RecipientStatus { addresses, outcome, detail: summary(&format!("{reason} ({code})")) })
     };
     groups.iter().filter_map(read).collect()
 }
 
-/// Reads a bounce without fields. If it lists several recipients, each begins a line that is followed by its reason.
+/// Reads a bounce without fields.
 fn from_prose(email: &MimePart<'_>, explanation: &str) -> Vec<RecipientStatus> {
+    let mut sections = sections(explanation);
+    if sections.len() <= 1 {
+        let named = email.header("x-failed-recipients").map(addresses_in).filter(|named| !named.is_empty());
+        let addresses = named.or(sections.pop().map(|(addresses, _)| addresses));
+        sections.push((addresses.unwrap_or_else(|| addresses_in(explanation)), explanation.to_owned()));
+    }
+    let lower_case = explanation.to_lowercase();
+    let is_delay = DELAY_PHRASES.iter().any(|phrase| lower_case.contains(phrase));
+    let status = |(addresses, text): (Vec<String>, String)| {
+        let outcome = if is_delay { RecipientOutcome::Delayed } else { diagnose(&text, "", "") };
+        RecipientStatus { addresses, outcome, detail: summary(&text) }
+    };
+    sections.into_iter().map(status).collect()
+}
+
+/// Splits prose by recipient. Each recipient begins a line that is followed by its reason.
+fn sections(explanation: &str) -> Vec<(Vec<String>, String)> {
     let mut sections: Vec<(Vec<String>, String)> = Vec::new();
     for line in explanation.lines() {
         let first_word = line.split_whitespace().find(|word| word.contains(char::is_alphanumeric));
@@ -212,22 +233,7 @@ fn from_prose(email: &MimePart<'_>, explanation: &str) -> Vec<RecipientStatus> {
             text.extend([line, "\n"]);
         }
     }
-    if sections.len() <= 1 {
-        let named = email.header("x-failed-recipients").map(addresses_in).filter(|named| !named.is_empty());
-        let addresses = named.or(sections.pop().map(|(addresses, _)| addresses));
-        sections.push((addresses.unwrap_or_else(|| addresses_in(explanation)), explanation.to_owned()));
-    }
-    let lower_case = explanation.to_lowercase();
-    let is_delay = DELAY_PHRASES.iter().any(|phrase| lower_case.contains(phrase));
-    let status = |(addresses, text): (Vec<String>, String)| {
-        let outcome = if is_delay { RecipientOutcome::Delayed } else { failure(&text, &text) };
-        RecipientStatus { addresses, outcome, detail: summary(&text) }
-    };
-    sections.into_iter().map(status).collect()
-}
-
-fn failure(reason: &str, transcript: &str) -> RecipientOutcome {
-    if is_dead_address(reason, transcript) { RecipientOutcome::DeadAddress } else { RecipientOutcome::Undelivered }
+    sections
 }
 
 /// Returns a reason on one line. It begins with the SMTP reply code if there is one, or else with the recipient.

@@ -26,9 +26,13 @@ fn multipart(kind: &str, parts: &[&str]) -> String {
 }
 
 fn notification(fields: &str) -> String {
+    explained_notification("Sorry.", fields)
+}
+
+fn explained_notification(prose: &str, fields: &str) -> String {
     let status = format!("Content-Type: message/delivery-status\n\nReporting-MTA: dns; mx.example\n\n{fields}");
     let original = format!("Content-Type: text/rfc822-headers\n\nMessage-ID:\n <{SEND}.a-B_c@shop.example>");
-    format!("From: MAILER-DAEMON@mx.example\n{}", multipart("report", &["\nSorry.", &status, &original]))
+    format!("From: MAILER-DAEMON@mx.example\n{}", multipart("report", &[&format!("\n{prose}"), &status, &original]))
 }
 
 fn outcomes(report: &EmailReport) -> Vec<(&str, RecipientOutcome)> {
@@ -37,11 +41,11 @@ fn outcomes(report: &EmailReport) -> Vec<(&str, RecipientOutcome)> {
 
 #[test]
 fn only_a_missing_mailbox_or_domain_is_dead() {
-    use RecipientOutcome::{DeadAddress, Delayed, Undelivered};
+    use RecipientOutcome::{DeadAddress, Delayed, SuspectedDeadAddress, Undelivered};
     for (action, status, diagnostic, expected) in [
         ("failed", "5.1.1", "550 5.1.1 <a@b.example>: Recipient address rejected", DeadAddress),
-        ("failed", "5.0.0", "550 No such user here", DeadAddress),
-        ("failed", "5.4.4", "Host or domain name not found", DeadAddress),
+        ("failed", "5.0.0", "550 No such user here", SuspectedDeadAddress),
+        ("failed", "5.4.4", "Host or domain name not found", SuspectedDeadAddress),
         ("failed", "5.2.2", "552 Mailbox unavailable: over quota", Undelivered),
         ("failed", "5.1.1", "550 5.1.1 Your IP is on a spam blocklist", Undelivered),
         ("failed", "5.7.1", "550 No such user, or the sender is not allowed", Undelivered),
@@ -59,6 +63,137 @@ fn only_a_missing_mailbox_or_domain_is_dead() {
     }
 }
 
+/// Returns the outcome of a notification whose prose says that the server has answered `command` with `reply`.
+fn refusal(status: &str, reply: &str, command: &str) -> RecipientOutcome {
+    let prose = format!("<a@b.example>: host mx.b.example said: {reply} (in reply to {command} command)");
+    let fields = format!(
+        "Final-Recipient: rfc822; a@b.example\nAction: failed\nStatus: {status}\nDiagnostic-Code: smtp; {reply}"
+    );
+    report(&explained_notification(&prose, &fields)).recipients[0].outcome
+}
+
+fn prose_outcome(prose: &str) -> RecipientOutcome {
+    report(&format!("From: MAILER-DAEMON@mx.example\n\n{prose}")).recipients[0].outcome
+}
+
+#[test]
+fn only_an_uncontradicted_code_proves_that_an_address_is_dead() {
+    use RecipientOutcome::{DeadAddress, SuspectedDeadAddress, Undelivered};
+    for (status, reply, command, expected) in [
+        ("5.1.1", "550 5.1.1 Nobody of that name", "RCPT TO", DeadAddress),
+        ("5.1.2", "550 5.1.2 Nowhere to go", "RCPT TO", DeadAddress),
+        ("5.1.3", "501 5.1.3 Bad syntax", "RCPT TO", DeadAddress),
+        ("5.1.6", "551 5.1.6 Moved away", "RCPT TO", DeadAddress),
+        ("5.1.10", "556 5.1.10 Null MX", "RCPT TO", DeadAddress),
+        ("5.1.1", "550 5.1.1 Nobody of that name", "end of DATA", SuspectedDeadAddress),
+        ("5.0.0", "552 That mailbox was not found", "end of DATA", SuspectedDeadAddress),
+        ("5.0.0", "550 User unknown", "end of DATA", Undelivered),
+        ("5.0.0", "550 User unknown", "RCPT TO", SuspectedDeadAddress),
+        ("5.4.1", "550 5.4.1 Recipient address rejected: Access denied", "RCPT TO", SuspectedDeadAddress),
+        ("5.4.4", "550 5.4.4 No route", "RCPT TO", SuspectedDeadAddress),
+        ("5.0.0", "450 No such user", "RCPT TO", Undelivered),
+        ("5.0.0", "535 No such user", "RCPT TO", Undelivered),
+        ("5.3.5", "550 5.3.5 User not found", "RCPT TO", Undelivered),
+        // The remote server's words take precedence over the reporting server's status.
+        ("5.7.1", "550 5.1.1 Nobody of that name", "RCPT TO", DeadAddress),
+        ("5.7.1", "550 No such user", "RCPT TO", SuspectedDeadAddress),
+        ("5.1.1", "550 No such user", "RCPT TO", DeadAddress),
+        ("5.1.1", "550 Go away", "RCPT TO", Undelivered),
+        ("5.1.1", "550 5.5.0 Go away", "RCPT TO", Undelivered),
+    ] {
+        assert_eq!(refusal(status, reply, command), expected, "{status}, {reply}, {command}");
+    }
+}
+
+#[test]
+fn a_stock_text_is_a_hint_only_if_the_reply_says_nothing_else() {
+    use RecipientOutcome::{SuspectedDeadAddress, Undelivered};
+    let stock = "Requested action not taken: mailbox unavailable";
+    for (reply, command, expected) in [
+        (format!("550 {stock} (X42)"), "RCPT TO", SuspectedDeadAddress),
+        ("550 5.1.0 Address rejected".to_owned(), "RCPT TO", SuspectedDeadAddress),
+        (format!("550 {stock}"), "end of DATA", Undelivered),
+        (format!("550-{stock}"), "RCPT TO", Undelivered),
+        (format!("550-{stock} 550 invalid DNS MX or A/AAAA resource record"), "RCPT TO", Undelivered),
+        (format!("550-{stock} 550 Failure sending mail. Try again later"), "RCPT TO", Undelivered),
+        ("550 Mailbox unavailable or access denied".to_owned(), "RCPT TO", Undelivered),
+    ] {
+        for status in ["5.0.0", "5.1.1"] {
+            assert_eq!(refusal(status, &reply, command), expected, "{status}, {reply}, {command}");
+        }
+    }
+}
+
+#[test]
+fn a_refusal_before_the_recipient_never_concerns_it() {
+    for (stage, is_dead) in [
+        ("error after initial connection:", false),
+        ("mx.b.example refused to talk to me:", false),
+        ("Connected, but greeting failed.", false),
+        ("Connected, but my name was rejected.", false),
+        ("Connected, but sender was rejected.", false),
+        ("error after EHLO shop.example:", false),
+        (">>> HELO shop.example\n<<<", false),
+        (">>> MAIL From:<hello@shop.example>\n<<<", false),
+        ("error after pipelined MAIL FROM:<hello@shop.example>, before RCPT:", false),
+        ("error after RCPT TO:<a@b.example>:", true),
+        (">>> MAIL From:<hello@shop.example>\n<<< 250 ok\n>>> RCPT To:<a@b.example>\n<<<", true),
+    ] {
+        let outcome = prose_outcome(&format!("<a@b.example>:\n{stage} 550 5.1.1 No such user"));
+        assert_eq!(
+            outcome,
+            if is_dead { RecipientOutcome::DeadAddress } else { RecipientOutcome::Undelivered },
+            "{stage}"
+        );
+    }
+    let prose = "<a@b.example>: 550 5.1.1 No (in reply to RCPT TO command)\n\n\
+                 <c@b.example>: 550 5.1.1 No (in reply to MAIL FROM command)";
+    let fields =
+        ["a", "c"].map(|user| format!("Final-Recipient: rfc822; {user}@b.example\nAction: failed\nStatus: 5.1.1"));
+    let expected = [("a@b.example", RecipientOutcome::DeadAddress), ("c@b.example", RecipientOutcome::Undelivered)];
+    assert_eq!(outcomes(&report(&explained_notification(prose, &fields.join("\n\n")))), expected);
+}
+
+#[test]
+fn wording_must_say_that_the_recipient_is_missing() {
+    for (text, is_suspected) in [
+        ("Unrouteable address", true),
+        ("The account you named doesn't exist", true),
+        ("550 Unknown local user", true),
+        ("550 There is no mailbox of that name", true),
+        ("550 Recipient not found\n\nIf this recurs, ask whether a spam filter has blocked you.", true),
+        ("The address may not exist. The server said: 550 Go away", false),
+        ("The address may not exist", false),
+        ("550 Invalid From address", false),
+        ("550 Sending domain does not exist", false),
+        ("550 Sender's mailbox not found", false),
+        ("550 The attachment is invalid. The recipient did not get it", false),
+        ("Host unknown", true),
+        ("User unknown", false),
+        ("550 5.4.310 That domain does not exist", true),
+        ("550 Domain not found", false),
+        ("554 No valid recipients", false),
+    ] {
+        let expected =
+            if is_suspected { RecipientOutcome::SuspectedDeadAddress } else { RecipientOutcome::Undelivered };
+        assert_eq!(prose_outcome(&format!("a@b.example\n{text}")), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_reply_without_its_reply_code_is_classified() {
+    for (text, expected) in [
+        ("5.1.1 <ada@example.org>: recipient address rejected: user unknown", true),
+        ("no such user (#5.1.1)", true),
+        ("5.1.2 bad destination host", true),
+        ("5.1.6 the user has moved, see note 512 for more", true),
+        ("5.1.10 recipient address has null mx", true),
+        ("5.1.1 refused as spam", false),
+    ] {
+        assert_eq!(is_dead_address(text, ""), expected, "{text}");
+    }
+}
+
 #[test]
 fn each_recipient_has_its_own_outcome() {
     let expected = [("a@b.example", RecipientOutcome::DeadAddress), ("c@b.example", RecipientOutcome::Undelivered)];
@@ -69,7 +204,7 @@ fn each_recipient_has_its_own_outcome() {
     }
     let prose = format!(
         "From: Mailer-Daemon@mx.example\nTo: bounces+{SEND}0123456789ABCDEF0123@shop.example\n\n\
-         <a@b.example>:\n550 No such user\n\n<c@b.example>:\n552 The mailbox is full\n\n\
+         <a@b.example>:\n550 5.1.1 No such user\n\n<c@b.example>:\n552 The mailbox is full\n\n\
          --- Below is a copy of the message.\n\nSubject: No such user"
     );
     let prose = report(&prose);
