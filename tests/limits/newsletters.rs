@@ -192,6 +192,7 @@ fn tracked_email(templates: &TemplateSet, number: u128) -> DeliveryAttempt {
         device: None,
         tracking: None,
         attempted_at: ExampleShop::morning(),
+        deadline: None,
         message: RenderedMessage::Email(email),
         sensitive: SensitiveValues::default(),
     }

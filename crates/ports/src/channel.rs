@@ -104,6 +104,8 @@ pub struct DeliveryAttempt {
     pub tracking: Option<Tracking>,
     /// The wall-clock start of the attempt. Signatures include it, so it never comes from the test clock.
     pub attempted_at: Timestamp,
+    /// The wall-clock time after which the message is no longer worth delivering. A test send has none.
+    pub deadline: Option<Timestamp>,
     /// The content.
     pub message: RenderedMessage,
     /// The values in the message that must be removed from the provider's response.

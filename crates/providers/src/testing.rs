@@ -61,6 +61,7 @@ fn delivery(send: u128, attempt: u32, channel: &str, message: RenderedMessage) -
         journey: Some("spring sale".parse().unwrap()),
         channel: ChannelId::new(channel).unwrap(),
         attempted_at: Timestamp::now(),
+        deadline: None,
         message,
     }
 }

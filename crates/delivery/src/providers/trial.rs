@@ -171,6 +171,7 @@ pub fn standalone_delivery(message: RenderedMessage, clock: &dyn Clock) -> Deliv
         device: None,
         tracking: None,
         attempted_at: clock.wall_now(),
+        deadline: None,
         message,
     }
 }

@@ -120,6 +120,7 @@ impl DefinitionService {
             device: None,
             tracking: None,
             attempted_at: self.clock.wall_now(),
+            deadline: None,
             message,
         };
         let screening =

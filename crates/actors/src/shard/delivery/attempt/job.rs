@@ -190,6 +190,14 @@ impl AttemptJob {
         library.load(permit.version).ok()?.cloned()
     }
 
+    /// Returns how long the message may wait at its provider. It is a duration, because the permit's time is that of
+    /// the test clock, if there is one.
+    fn lifetime(&self, permit: &DeliveryPermit) -> Option<Duration> {
+        let deadline =
+            self.definitions(permit)?.journeys.get(&permit.journey)?.max_defer.after(permit.at, &permit.zone);
+        deadline.duration_since(permit.at).try_into().ok()
+    }
+
     /// Returns the inputs of the last checks before the provider is called, such as the suppression list.
     fn screening(&self, permit: &DeliveryPermit) -> ScreeningInput {
         let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permit;
@@ -231,6 +239,7 @@ impl AttemptJob {
         let journey = Some(permit.journey.clone());
         let device = permit.device.take();
         let tracking = permit.tracking.take();
+        let lifetime = self.lifetime(&permit);
         let rendered = if let Some(HttpCall { method, url, headers, body }) = permit.call.take() {
             Ok(RenderedMessage::Request(ServiceRequest { method, url, headers, body }))
         } else {
@@ -287,6 +296,7 @@ impl AttemptJob {
             device,
             tracking,
             attempted_at,
+            deadline: lifetime.and_then(|lifetime| attempted_at.checked_add(lifetime).ok()),
             message,
             sensitive,
         })
