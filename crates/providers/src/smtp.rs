@@ -28,15 +28,17 @@ use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParam
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParameter};
 use lettre::transport::smtp::response::Response;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::Secret;
-use connections::SmtpConnectionPool;
+use connections::{PooledConnection, SmtpConnectionPool};
+use connector::SmtpConnector;
 use message_data::MessageData;
 use refusal::{EnvelopeSender, SmtpCommand};
 use reply::{describe, describe_acceptance, text};
 
 mod connections;
+mod connector;
 mod email;
 mod html_body;
 mod message_data;
@@ -47,6 +49,9 @@ pub use email::{HEADER_ATTEMPT, HEADER_EPOCH, HEADER_SEND_ID};
 
 /// How long a relay may take to greet us, and for a command before the message (RFC 5321 §4.5.3.2).
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// How many connections one attempt may find closed. The second is a new one, unless the relay refuses that.
+const CONNECTIONS_PER_ATTEMPT_MAX: usize = 5;
 
 /// The longest local part of a `return_path`. With `+` and a short reference, it has the 64 bytes that SMTP allows.
 pub const RETURN_PATH_USER_MAX: usize = 63 - reference::SHORT_DIGITS;
@@ -76,7 +81,7 @@ pub struct SmtpConfig {
     pub connect_timeout: Duration,
     /// The timeout from sending the message to the relay's reply. Giving up before the relay does duplicates the email,
     /// so RFC 5321 §4.5.3.2 recommends 10 minutes. Capped at [`COMMAND_TIMEOUT`], it also applies to each earlier
-    /// command, and to greeting, TLS and login together.
+    /// command, to the wait for a connection, and to greeting, TLS and login together.
     pub timeout: Duration,
 }
 
@@ -147,7 +152,7 @@ impl SmtpProvider {
         let name = config.name.clone();
         let timeout = config.timeout;
         let command_timeout = config.command_timeout();
-        let connections = SmtpConnectionPool::new(config, from.email.domain(), tls);
+        let connections = SmtpConnectionPool::new(SmtpConnector::new(config, from.email.domain(), tls));
         Ok(Self { name, from, return_path, references: None, timeout, command_timeout, connections })
     }
 
@@ -165,12 +170,20 @@ impl SmtpProvider {
         Some(signed.unwrap_or_else(|| plain.clone()))
     }
 
+    /// Returns how long an attempt may wait for a free connection.
+    fn connection_wait(&self, delivery: &DeliveryAttempt) -> Duration {
+        delivery.deadline.map_or(self.command_timeout, |deadline| {
+            let left = Duration::try_from(deadline.duration_since(delivery.attempted_at));
+            left.unwrap_or_default().min(self.command_timeout)
+        })
+    }
+
     async fn attempt(&self, transaction: Transaction<'_>) -> ProviderOutcome {
         let (mut connection, refused_copies) = match self.prepare(transaction).await {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
         };
-        match timeout(self.timeout, connection.command(MessageData(transaction.message))).await {
+        match timeout(self.timeout, connection.smtp.command(MessageData(transaction.message))).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
@@ -195,14 +208,16 @@ impl SmtpProvider {
     async fn prepare(
         &self,
         transaction: Transaction<'_>,
-    ) -> Result<(AsyncSmtpConnection, Vec<String>), ProviderOutcome> {
-        loop {
-            let (mut connection, reused) = self.connections.take().await?;
-            match self.send_envelope(&mut connection, transaction).await {
+    ) -> Result<(PooledConnection<'_>, Vec<String>), ProviderOutcome> {
+        let mut closed = None;
+        for _ in 0..CONNECTIONS_PER_ATTEMPT_MAX {
+            let mut connection = self.connections.take(closed.take(), transaction.waits_until).await?;
+            match self.send_envelope(&mut connection.smtp, transaction).await {
                 Ok(refused_copies) => return Ok((connection, refused_copies)),
-                // The relay closed the connection while it was idle. Each iteration consumes an idle connection, so the
-                // loop terminates.
-                Err(EnvelopeError::Smtp(_, error)) if reused && is_closed(&error) => {}
+                // The relay closed the connection while it was idle.
+                Err(EnvelopeError::Smtp(_, error)) if connection.is_reused && is_closed(&error) => {
+                    closed = Some(connection);
+                }
                 Err(EnvelopeError::Smtp(stage, error)) => {
                     if !is_closed(&error) {
                         self.connections.abort_transaction(connection).await;
@@ -227,6 +242,7 @@ impl SmtpProvider {
                 }
             }
         }
+        Err(ProviderOutcome::RetryLater { reason: "the SMTP relay keeps closing connections".to_owned(), after: None })
     }
 
     /// Sends `MAIL`, `RCPT` and `DATA`. Returns a note for each copy that the relay refused.
@@ -314,6 +330,7 @@ impl Provider for SmtpProvider {
                         return_path: return_path.as_ref(),
                         message: &text,
                         waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
+                        waits_until: Instant::now() + self.connection_wait(&delivery),
                     })
                     .await
                 }
@@ -336,6 +353,8 @@ struct Transaction<'a> {
     return_path: Option<&'a Address>,
     message: &'a str,
     waits_for_copies: bool,
+    /// When the wait for a free connection ends.
+    waits_until: Instant,
 }
 
 /// Why a transaction ended before its message.

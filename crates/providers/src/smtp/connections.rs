@@ -1,32 +1,50 @@
-//! A pool of connections to one SMTP relay.
+//! A pool of connections to one SMTP relay, which finds out how many the relay allows.
+//!
+//! If the relay refuses a connection while others are open, their number becomes the limit, and attempts queue for
+//! them. Only a refusal of the pool's sole connection is an outcome. While attempts queue, the pool probes with one
+//! more connection after each [`PROBE_PAUSE`], and at once after a probe has succeeded.
 //!
 //! lettre's own pool hides the phase in which a transaction failed, which determines whether the outcome is *retry* or
 //! *unknown*.
 
-use std::sync::{Arc, Mutex, Once, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::time::Duration;
 
 use baton_ports::channel::ProviderOutcome;
-use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
-use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
+use lettre::transport::smtp::client::AsyncSmtpConnection;
 use lettre::transport::smtp::commands::Rset;
-use lettre::transport::smtp::extension::ClientId;
-use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::reply::{describe, describe_io};
-use super::{SmtpConfig, SmtpTlsMode};
+use super::connector::{OpenError, SmtpConnector};
 
 /// A connection that was idle for longer is discarded. A firewall may have dropped it silently, and an attempt would
 /// then wait for a reply that never comes.
 const IDLE_FOR_MAX: Duration = Duration::from_mins(1);
 
+/// How long after a refusal the pool opens no connection beyond the limit.
+const PROBE_PAUSE: Duration = Duration::from_secs(5);
+
+/// How many new connections one attempt may be refused before it gives up.
+const REFUSALS_MAX: usize = 5;
+
 pub(super) struct SmtpConnectionPool {
-    config: SmtpConfig,
-    hello_name: ClientId,
-    tls: Option<TlsParameters>,
-    idle: Arc<Mutex<Vec<IdleConnection>>>,
+    connector: SmtpConnector,
+    state: Arc<Mutex<PoolState>>,
+    /// Serves attempts in the order of their arrival. The provider's slots bound the queue.
+    queue: tokio::sync::Mutex<()>,
+    /// Wakes the first attempt in the queue.
+    changed: Notify,
     expiry_task: Once,
+}
+
+struct PoolState {
+    idle: Vec<IdleConnection>,
+    /// The connections that attempts are using or opening.
+    leased: usize,
+    /// How many connections the relay is known to allow.
+    limit: usize,
+    probe_at: Instant,
 }
 
 struct IdleConnection {
@@ -34,126 +52,156 @@ struct IdleConnection {
     since: Instant,
 }
 
+/// A connection that is ready for a transaction. Dropping it closes it.
+pub(super) struct PooledConnection<'p> {
+    pub(super) smtp: AsyncSmtpConnection,
+    /// Whether it was idle before, so that the relay may have closed it.
+    pub(super) is_reused: bool,
+    lease: Lease<'p>,
+}
+
+/// Counts one connection towards the limit, until it is dropped.
+struct Lease<'p> {
+    pool: &'p SmtpConnectionPool,
+    /// Whether the connection exceeds the earlier limit.
+    is_probe: bool,
+    is_refused: bool,
+}
+
 impl SmtpConnectionPool {
-    pub(super) fn new(config: SmtpConfig, sender_domain: &str, tls: Option<TlsParameters>) -> Self {
-        let own = || default_hello_name(ClientId::default(), sender_domain);
-        let hello_name = config.hello_name.clone().map_or_else(own, ClientId::Domain);
-        Self { config, hello_name, tls, idle: Arc::default(), expiry_task: Once::new() }
-    }
-
-    /// A connection that is ready for a transaction, and whether it was idle before.
-    pub(super) async fn take(&self) -> Result<(AsyncSmtpConnection, bool), ProviderOutcome> {
-        if let Some(connection) = self.take_idle() {
-            return Ok((connection, true));
+    pub(super) fn new(connector: SmtpConnector) -> Self {
+        let state = PoolState { idle: Vec::new(), leased: 0, limit: usize::MAX, probe_at: Instant::now() };
+        Self {
+            connector,
+            state: Arc::new(Mutex::new(state)),
+            queue: tokio::sync::Mutex::default(),
+            changed: Notify::new(),
+            expiry_task: Once::new(),
         }
-        let wait = self.config.command_timeout();
-        let opened = timeout(wait, self.open()).await;
-        Ok((opened.map_err(|_| retry(format!("the SMTP handshake did not complete within {wait:?}")))??, false))
     }
 
-    fn take_idle(&self) -> Option<AsyncSmtpConnection> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        idle.retain(|idle| idle.since.elapsed() <= IDLE_FOR_MAX);
-        idle.pop().map(|idle| idle.connection)
+    /// Returns an idle or a new connection, and waits for one until `deadline`. A new one takes the place of `closed`,
+    /// so that its attempt does not queue again. The error is the attempt's outcome, and is never *unknown*.
+    pub(super) async fn take<'p>(
+        &'p self,
+        closed: Option<PooledConnection<'p>>,
+        deadline: Instant,
+    ) -> Result<PooledConnection<'p>, ProviderOutcome> {
+        let mut kept = closed.map(|closed| closed.lease);
+        for _ in 0..REFUSALS_MAX {
+            let is_replacement = kept.is_some();
+            let (mut lease, idle) = match kept.take() {
+                Some(lease) => (lease, None),
+                None => timeout_at(deadline, self.next_lease()).await.map_err(|_| all_busy())?,
+            };
+            if let Some(smtp) = idle {
+                return Ok(PooledConnection { smtp, is_reused: true, lease });
+            }
+            match self.connector.open().await {
+                Ok(smtp) => {
+                    if std::mem::take(&mut lease.is_probe) {
+                        self.state().probe_at = Instant::now();
+                        self.changed.notify_one();
+                    }
+                    return Ok(PooledConnection { smtp, is_reused: false, lease });
+                }
+                Err(OpenError::Refused(reason)) => {
+                    lease.is_refused = true;
+                    let mut state = self.state();
+                    if is_replacement {
+                        // The relay may have stopped, and then the other idle connections are closed too.
+                        state.idle.clear();
+                    }
+                    if state.connections() == 1 {
+                        return Err(ProviderOutcome::RetryLater { reason, after: None });
+                    }
+                }
+                Err(OpenError::Failed(outcome)) => return Err(outcome),
+            }
+        }
+        Err(all_busy())
+    }
+
+    /// Waits until a connection is idle, or until another may be opened.
+    async fn next_lease(&self) -> (Lease<'_>, Option<AsyncSmtpConnection>) {
+        let _turn = self.queue.lock().await;
+        loop {
+            let probe_at = {
+                let mut state = self.state();
+                state.close_expired();
+                let idle = state.idle.pop().map(|idle| idle.connection);
+                let is_probe = idle.is_none() && state.leased >= state.limit;
+                if !is_probe || Instant::now() >= state.probe_at {
+                    state.leased += 1;
+                    if is_probe {
+                        state.limit = state.leased;
+                        state.probe_at = Instant::now() + PROBE_PAUSE;
+                    }
+                    return (Lease { pool: self, is_probe, is_refused: false }, idle);
+                }
+                state.probe_at
+            };
+            // `notify_one` remembers a change that happens before this wait begins.
+            let _ = timeout_at(probe_at, self.changed.notified()).await;
+        }
     }
 
     /// Keeps a connection whose transaction has ended. The provider's slots bound the pool, because a connection is
     /// opened only when none is idle.
-    pub(super) fn put_back(&self, connection: AsyncSmtpConnection) {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        idle.push(IdleConnection { connection, since: Instant::now() });
-        self.expiry_task.call_once(|| drop(tokio::spawn(close_expired(Arc::downgrade(&self.idle)))));
+    pub(super) fn put_back(&self, connection: PooledConnection<'_>) {
+        self.state().idle.push(IdleConnection { connection: connection.smtp, since: Instant::now() });
+        self.expiry_task.call_once(|| drop(tokio::spawn(keep_closing_expired(Arc::downgrade(&self.state)))));
     }
 
     /// Resets a refused transaction and returns the connection to the pool, because relays reject clients that open too
     /// many.
-    pub(super) async fn abort_transaction(&self, mut connection: AsyncSmtpConnection) {
-        if let Ok(Ok(_)) = timeout(self.config.connect_timeout, connection.command(Rset)).await {
+    pub(super) async fn abort_transaction(&self, mut connection: PooledConnection<'_>) {
+        if let Ok(Ok(_)) = timeout(self.connector.config.connect_timeout, connection.smtp.command(Rset)).await {
             self.put_back(connection);
         }
     }
 
-    /// Opens a new connection. No failure here is attributed to the message, not even a 5xx.
-    async fn open(&self) -> Result<AsyncSmtpConnection, ProviderOutcome> {
-        let mut connection = self.connect().await.map_err(retry)?;
-        let Self { config, hello_name, tls, .. } = self;
-        if let (SmtpTlsMode::StartTls, Some(tls)) = (config.security, tls.clone()) {
-            connection.starttls(tls, hello_name).await.map_err(|error| retry(describe(&error)))?;
-        }
-        if let Some((user, password)) = &config.credentials {
-            let credentials = Credentials::new(user.clone(), password.expose().to_owned());
-            connection.auth(DEFAULT_MECHANISMS, &credentials).await.map_err(|error| {
-                let reason = describe(&error);
-                if error.is_permanent() { ProviderOutcome::AccountProblem { reason } } else { retry(reason) }
-            })?;
-        }
-        Ok(connection)
+    fn state(&self) -> MutexGuard<'_, PoolState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PoolState {
+    fn connections(&self) -> usize {
+        self.leased + self.idle.len()
     }
 
-    /// Connects within the short connect timeout. The relay's greeting may take longer.
-    async fn connect(&self) -> Result<AsyncSmtpConnection, String> {
-        let Self { config, hello_name, tls, .. } = self;
-        let server = (config.host.as_str(), config.port);
-        let wait = config.connect_timeout;
-        if let (SmtpTlsMode::Tls, Some(tls)) = (config.security, tls.clone()) {
-            // lettre opens this socket itself, so its options cannot be set.
-            let connected = AsyncSmtpConnection::connect_tokio1(server, Some(wait), hello_name, Some(tls), None).await;
-            return connected.map_err(|error| describe(&error));
+    fn close_expired(&mut self) {
+        self.idle.retain(|idle| idle.since.elapsed() <= IDLE_FOR_MAX);
+    }
+}
+
+impl Drop for Lease<'_> {
+    fn drop(&mut self) {
+        let mut state = self.pool.state();
+        state.leased -= 1;
+        if self.is_refused {
+            state.limit = state.connections().max(1);
+            state.probe_at = Instant::now() + PROBE_PAUSE;
         }
-        let connected = timeout(wait, TcpStream::connect(server)).await;
-        let connected = connected.map_err(|_| format!("no connection within {wait:?}"))?;
-        let stream = connected.map_err(|error| describe_io(&error))?;
-        // Without this, the last packet of an email can wait about 40 ms for the relay's delayed ACK.
-        stream.set_nodelay(true).map_err(|error| describe_io(&error))?;
-        let greeted = AsyncSmtpConnection::connect_with_transport(Box::new(stream), hello_name).await;
-        greeted.map_err(|error| describe(&error))
+        self.pool.changed.notify_one();
     }
 }
 
 /// Closes expired connections until the pool is dropped, because they count towards the relay's limit.
-async fn close_expired(pool: Weak<Mutex<Vec<IdleConnection>>>) {
+async fn keep_closing_expired(pool: Weak<Mutex<PoolState>>) {
     loop {
         sleep(IDLE_FOR_MAX / 4).await;
-        let Some(idle) = pool.upgrade() else { return };
-        idle.lock().unwrap_or_else(PoisonError::into_inner).retain(|idle| idle.since.elapsed() <= IDLE_FOR_MAX);
+        let Some(state) = pool.upgrade() else { return };
+        state.lock().unwrap_or_else(PoisonError::into_inner).close_expired();
     }
 }
 
-fn retry(reason: String) -> ProviderOutcome {
-    ProviderOutcome::RetryLater { reason, after: None }
-}
-
-/// Returns the machine's name, or the sender's domain if it has none, because relays reject clients that claim to be
-/// `localhost`.
-fn default_hello_name(machine: ClientId, sender_domain: &str) -> ClientId {
-    match machine {
-        ClientId::Domain(name) if name.split('.').next() != Some("localhost") => ClientId::Domain(name),
-        _ => ClientId::Domain(sender_domain.to_owned()),
-    }
+/// The outcome of an attempt that got no connection. It costs the message no attempt, and is no failure of the relay.
+fn all_busy() -> ProviderOutcome {
+    let reason = "all connections that the SMTP relay allows are busy".to_owned();
+    ProviderOutcome::Throttled { reason, after: Duration::ZERO }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::sink::SmtpSink;
-    use crate::testing::relay::{LOOPBACK, config};
-
-    #[tokio::test]
-    async fn idle_connection_is_closed_without_a_further_email() {
-        let sink = SmtpSink::start(LOOPBACK).await.unwrap();
-        let pool = SmtpConnectionPool::new(config(sink.address()), "shop.example", None);
-        pool.put_back(pool.take().await.unwrap().0);
-        tokio::time::pause();
-        sleep(2 * IDLE_FOR_MAX).await;
-        assert!(pool.idle.lock().unwrap().is_empty());
-    }
-
-    #[test]
-    fn default_hello_name_is_never_localhost() {
-        for (machine, expected) in
-            [("node-1", "node-1"), ("localhost", "shop.example"), ("localhost.localdomain", "shop.example")]
-        {
-            assert_eq!(default_hello_name(ClientId::Domain(machine.to_owned()), "shop.example").to_string(), expected);
-        }
-    }
-}
+mod tests;

@@ -61,18 +61,6 @@ async fn many_attempts_at_once_all_arrive() {
 }
 
 #[tokio::test]
-async fn every_connection_is_kept_for_the_next_email() {
-    let sink = SmtpSink::start(LOOPBACK).await.unwrap();
-    let pool = provider(sink.address()).connections;
-    for is_reuse_expected in [false, true] {
-        for (connection, is_reused) in futures::future::try_join_all((0..64).map(|_| pool.take())).await.unwrap() {
-            assert_eq!(is_reused, is_reuse_expected);
-            pool.put_back(connection);
-        }
-    }
-}
-
-#[tokio::test]
 async fn invalid_email_fails_permanently() {
     let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let provider = provider(sink.address());

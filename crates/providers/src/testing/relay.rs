@@ -45,7 +45,8 @@ pub(crate) async fn relay(script: &'static [&'static str]) -> SocketAddr {
     address
 }
 
-async fn run_script(mut stream: BufReader<tokio::net::TcpStream>, script: &[&str]) -> std::io::Result<()> {
+/// Replies from `script` on one connection.
+pub(crate) async fn run_script(mut stream: BufReader<tokio::net::TcpStream>, script: &[&str]) -> std::io::Result<()> {
     let mut in_message = false;
     for reply in script {
         match *reply {
