@@ -19,6 +19,8 @@ pub mod embeddings;
 pub mod file;
 pub mod http;
 pub mod imap;
+mod jwt;
+mod oauth;
 mod payload;
 mod secret;
 pub mod sink;

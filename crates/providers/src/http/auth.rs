@@ -1,8 +1,6 @@
 //! Implements the authentication methods that provider recipes can use.
 
 mod aws;
-mod jwt;
-mod oauth;
 mod web_push;
 
 use std::sync::Arc;
@@ -14,12 +12,12 @@ use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::{AccountError, ProviderAccount, RecipeAuth};
 use jiff::{SignedDuration, Timestamp};
 use reqwest::header::{AUTHORIZATION, HeaderName, HeaderValue};
-use reqwest::{Client, Request};
+use reqwest::{Client, Request, Url};
 use serde_json::json;
 
+use crate::jwt::{JwtCache, JwtSigner};
+use crate::oauth::{OAuthGrant, OAuthTokenSource};
 use aws::AwsSigner;
-use jwt::{JwtCache, JwtSigner};
-use oauth::OAuthTokenSource;
 use web_push::VapidSigner;
 
 /// Apple accepts a token for an hour, and rejects a renewal within twenty minutes.
@@ -57,10 +55,14 @@ impl Authenticator {
                 header(name, format!("{prefix}{}", keys.get(value)?), value)
             }
             Some(RecipeAuth::Oauth { url, id, secret, scope }) => {
-                fetched(oauth::OAuthGrant::for_client(keys, [url, id, secret], scope.as_deref())?)
+                let url = Url::parse(keys.get(url)?)
+                    .map_err(|_| AccountError::new(url, "is not a URL: expected `https://…`"))?;
+                fetched(OAuthGrant::for_client(url, keys.get(id)?, keys.get(secret)?, scope.as_deref()))
             }
             Some(RecipeAuth::Google { key, scope }) => {
-                fetched(oauth::OAuthGrant::for_service_account(keys, key, scope)?)
+                fetched(OAuthGrant::for_service_account(keys.get(key)?, scope).ok_or_else(|| {
+                    AccountError::new(key, "is not a service account key: expected the contents of its JSON file")
+                })?)
             }
             Some(RecipeAuth::Aws { service, region, id, secret, session }) => {
                 AwsSigner::new(keys, service, [region, id, secret], session.as_deref()).map(Self::Aws)

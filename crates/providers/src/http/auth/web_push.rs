@@ -16,8 +16,8 @@ use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
 use super::AccountSettings;
-use super::jwt::{JwtCache, JwtSigner};
 use crate::http::permanent_failure;
+use crate::jwt::{JwtCache, JwtSigner};
 
 /// A token may be valid for up to a day, and Apple allows at most one renewal an hour.
 const TOKEN_LIFETIME: SignedDuration = SignedDuration::from_hours(12);

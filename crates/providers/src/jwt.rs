@@ -16,7 +16,7 @@ use serde_json::{Value as Json, json};
 const CACHED_AUDIENCES_MAX: usize = 64;
 
 /// A private key, and the header of its tokens.
-pub(super) struct JwtSigner {
+pub(crate) struct JwtSigner {
     key: SigningKey,
     header: Json,
 }
@@ -28,7 +28,7 @@ enum SigningKey {
 
 impl JwtSigner {
     /// Creates a signer from a P-256 key in PEM.
-    pub(super) fn from_p8(pem: &str, id: &str) -> Option<Self> {
+    pub(crate) fn from_p8(pem: &str, id: &str) -> Option<Self> {
         let key = EcdsaKeyPair::from_pkcs8(
             &ECDSA_P256_SHA256_FIXED_SIGNING,
             pkcs8(pem)?.secret_pkcs8_der(),
@@ -38,7 +38,7 @@ impl JwtSigner {
     }
 
     /// Creates a signer from the private scalar and public point of a P-256 key.
-    pub(super) fn from_key_pair(private: &[u8], public: &[u8]) -> Option<Self> {
+    pub(crate) fn from_key_pair(private: &[u8], public: &[u8]) -> Option<Self> {
         let key = EcdsaKeyPair::from_private_key_and_public_key(
             &ECDSA_P256_SHA256_FIXED_SIGNING,
             private,
@@ -49,13 +49,13 @@ impl JwtSigner {
     }
 
     /// Creates a signer from an RSA key in PEM.
-    pub(super) fn from_rsa(pem: &str, id: &str) -> Option<Self> {
+    pub(crate) fn from_rsa(pem: &str, id: &str) -> Option<Self> {
         let key = RsaKeyPair::from_pkcs8(pkcs8(pem)?.secret_pkcs8_der()).ok()?;
         Some(Self { key: SigningKey::Rs256(key), header: json!({"alg": "RS256", "typ": "JWT", "kid": id}) })
     }
 
     /// Returns a token with these claims. The error is the attempt's outcome.
-    pub(super) fn sign(&self, claims: &Json) -> Result<String, ProviderOutcome> {
+    pub(crate) fn sign(&self, claims: &Json) -> Result<String, ProviderOutcome> {
         let signed = [&self.header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature = match &self.key {
             SigningKey::Es256(key) => {
@@ -78,19 +78,19 @@ fn pkcs8(pem: &str) -> Option<PrivatePkcs8KeyDer<'static>> {
 }
 
 /// Caches signed tokens by audience, because providers require them to be reused.
-pub(in crate::http) struct JwtCache {
+pub(crate) struct JwtCache {
     signer: JwtSigner,
     ttl: SignedDuration,
     by_audience: Mutex<BTreeMap<String, (Arc<str>, Timestamp)>>,
 }
 
 impl JwtCache {
-    pub(super) fn new(signer: JwtSigner, ttl: SignedDuration) -> Self {
+    pub(crate) fn new(signer: JwtSigner, ttl: SignedDuration) -> Self {
         Self { signer, ttl, by_audience: Mutex::default() }
     }
 
     /// Returns the cached token for `audience`, or signs a new one with `claims`.
-    pub(super) fn get(
+    pub(crate) fn get(
         &self,
         audience: &str,
         now: Timestamp,

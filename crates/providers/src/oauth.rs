@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_ports::channel::ProviderOutcome;
-use baton_provider_recipe::AccountError;
 use jiff::Timestamp;
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Client, Url};
@@ -13,8 +12,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::AccountSettings;
-use super::jwt::JwtSigner;
+use crate::jwt::JwtSigner;
 use crate::webhook::response::reason;
 use crate::webhook::{RESPONSE_BYTES_MAX, read_bounded, transport_failure};
 
@@ -25,7 +23,7 @@ const TOKEN_LIFETIME_SECONDS: u32 = 3_600;
 const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 
 /// The parameters of a token request.
-pub(super) struct OAuthGrant {
+pub(crate) struct OAuthGrant {
     url: Url,
     scope: Option<String>,
     credentials: GrantCredentials,
@@ -48,37 +46,27 @@ struct ServiceAccount {
 }
 
 impl OAuthGrant {
-    pub(super) fn for_client(
-        keys: AccountSettings<'_>,
-        [url, id, secret]: [&String; 3],
-        scope: Option<&str>,
-    ) -> Result<Self, AccountError> {
+    pub(crate) fn for_client(url: Url, id: &str, secret: &str, scope: Option<&str>) -> Self {
         // The id and the secret are encoded before they are joined (RFC 6749 §2.3.1).
-        let encoded = |key: &String| Ok(form_urlencoded::byte_serialize(keys.get(key)?.as_bytes()).collect());
-        let credentials = GrantCredentials::Client { id: encoded(id)?, secret: encoded(secret)? };
-        let url =
-            Url::parse(keys.get(url)?).map_err(|_| AccountError::new(url, "is not a URL: expected `https://…`"))?;
-        Ok(Self { url, scope: scope.map(str::to_owned), credentials })
+        let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect();
+        let credentials = GrantCredentials::Client { id: encoded(id), secret: encoded(secret) };
+        Self { url, scope: scope.map(str::to_owned), credentials }
     }
 
-    pub(super) fn for_service_account(keys: AccountSettings<'_>, key: &str, scope: &str) -> Result<Self, AccountError> {
-        let grant = serde_json::from_str(keys.get(key)?).ok().and_then(|file: ServiceAccount| {
-            let signer = Box::new(JwtSigner::from_rsa(&file.private_key, &file.private_key_id)?);
-            let url = Url::parse(file.token_uri.as_deref().unwrap_or(GOOGLE_TOKEN_URL)).ok()?;
-            Some(Self {
-                url,
-                scope: Some(scope.to_owned()),
-                credentials: GrantCredentials::Assertion { signer, issuer: file.client_email },
-            })
-        });
-        grant.ok_or_else(|| {
-            AccountError::new(key, "is not a service account key: expected the contents of its JSON file")
+    /// Returns `None` unless `key_file` is the JSON key of a service account.
+    pub(crate) fn for_service_account(key_file: &str, scope: &str) -> Option<Self> {
+        let file: ServiceAccount = serde_json::from_str(key_file).ok()?;
+        let signer = Box::new(JwtSigner::from_rsa(&file.private_key, &file.private_key_id)?);
+        Some(Self {
+            url: Url::parse(file.token_uri.as_deref().unwrap_or(GOOGLE_TOKEN_URL)).ok()?,
+            scope: Some(scope.to_owned()),
+            credentials: GrantCredentials::Assertion { signer, issuer: file.client_email },
         })
     }
 }
 
 /// Fetches and caches the access token of one account.
-pub(in crate::http) struct OAuthTokenSource {
+pub(crate) struct OAuthTokenSource {
     grant: OAuthGrant,
     client: Client,
     timeout: Duration,
@@ -87,12 +75,12 @@ pub(in crate::http) struct OAuthTokenSource {
 }
 
 impl OAuthTokenSource {
-    pub(super) fn new(grant: OAuthGrant, client: Client, timeout: Duration) -> Self {
+    pub(crate) fn new(grant: OAuthGrant, client: Client, timeout: Duration) -> Self {
         Self { grant, client, timeout, cached: Mutex::new(None) }
     }
 
     /// Returns a valid token. The error is the attempt's outcome.
-    pub(super) async fn token(&self, now: Timestamp) -> Result<Arc<str>, ProviderOutcome> {
+    pub(crate) async fn token(&self, now: Timestamp) -> Result<Arc<str>, ProviderOutcome> {
         let get = async {
             let mut cached = self.cached.lock().await;
             let held = cached.take().filter(|(_, until)| Instant::now() < *until);
@@ -106,7 +94,7 @@ impl OAuthTokenSource {
     }
 
     /// Discards the cached token, unless a fetch is in progress.
-    pub(super) fn invalidate(&self) {
+    pub(crate) fn invalidate(&self) {
         if let Ok(mut cached) = self.cached.try_lock() {
             *cached = None;
         }
