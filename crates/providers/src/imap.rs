@@ -3,6 +3,7 @@
 //! `async-imap` returns an empty result for a `SEARCH` or a `FETCH` that the server refuses or never finishes. A caller
 //! must therefore not conclude from an empty result that an email is gone.
 
+use std::fmt::Debug;
 use std::time::Duration;
 
 use async_imap::error::Error;
@@ -13,6 +14,7 @@ use baton_net::{TlsStream, TrustedCas};
 use futures::TryStreamExt;
 use jiff::Timestamp;
 use jiff::civil::Date;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -99,11 +101,7 @@ impl ImapMailbox {
 impl ImapSession {
     /// Opens the folder, or opens it again to see new emails.
     pub async fn examine(&mut self) -> Result<FolderState, ImapError> {
-        let folder = run(self.session.examine(&self.folder), ImapError::Folder).await?;
-        let (uid_validity, next) = folder.uid_validity.zip(folder.uid_next).ok_or_else(|| {
-            ImapError::Lost("the server has closed it, or does not report UIDVALIDITY and UIDNEXT".to_owned())
-        })?;
-        Ok(FolderState { uid_validity, last_uid: next.saturating_sub(1), emails: folder.exists })
+        examine(&mut self.session, &self.folder).await
     }
 
     /// Returns the UIDs above `after` of the emails that the server has received on `since` or later, in order.
@@ -132,6 +130,25 @@ impl ImapSession {
     }
 }
 
+async fn examine<S>(session: &mut Session<S>, folder: &str) -> Result<FolderState, ImapError>
+where
+    S: AsyncRead + AsyncWrite + Unpin + Debug + Send,
+{
+    let folder = run(session.examine(folder), ImapError::Folder).await?;
+    let lacks = |what| ImapError::Lost(format!("the server has closed it, or does not report {what}"));
+    let uid_validity = folder.uid_validity.ok_or_else(|| lacks("UIDVALIDITY"))?;
+    let last_uid = match folder.uid_next {
+        Some(next) => next.saturating_sub(1),
+        None if folder.exists == 0 => 0,
+        // Courier and some other servers send no `UIDNEXT`.
+        None => {
+            let last = run(session.uid_search("UID *"), ImapError::Lost).await?;
+            last.into_iter().max().ok_or_else(|| lacks("the UID of the last email"))?
+        }
+    };
+    Ok(FolderState { uid_validity, last_uid, emails: folder.exists })
+}
+
 async fn run<T>(
     command: impl Future<Output = Result<T, Error>>,
     refused: fn(String) -> ImapError,
@@ -155,3 +172,6 @@ fn server_words(description: &str) -> String {
     let quoted = description.rsplit_once("Some(\"").map_or(description, |(_, text)| text);
     one_line(quoted.rsplit_once('"').map_or(quoted, |(text, _)| text), 200)
 }
+
+#[cfg(test)]
+mod tests;
