@@ -20,6 +20,8 @@ use tokio::time::timeout;
 
 use crate::Secret;
 
+mod folder_name;
+
 /// How long a command may take, including the download of the largest email.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -36,7 +38,7 @@ pub struct ImapMailbox {
     pub user: String,
     /// The user's password.
     pub password: Secret,
-    /// The folder, as the server names it.
+    /// The folder's name, not encoded.
     pub folder: String,
     /// The CAs that may have issued the server's certificate.
     pub cas: TrustedCas,
@@ -52,7 +54,9 @@ pub enum ImapError {
     #[error("the IMAP server refused the login ({0}): check `imap_user` and `imap_password`")]
     Login(String),
     /// The server has refused to open the folder.
-    #[error("the IMAP server cannot open the folder ({0}): check `imap_folder`")]
+    #[error(
+        "the IMAP server cannot open the folder ({0}): check `imap_folder`, which takes the name without any encoding"
+    )]
     Folder(String),
     /// The connection has broken.
     #[error("the IMAP connection failed: {0}")]
@@ -134,7 +138,7 @@ async fn examine<S>(session: &mut Session<S>, folder: &str) -> Result<FolderStat
 where
     S: AsyncRead + AsyncWrite + Unpin + Debug + Send,
 {
-    let folder = run(session.examine(folder), ImapError::Folder).await?;
+    let folder = run(session.examine(folder_name::encode(folder)), ImapError::Folder).await?;
     let lacks = |what| ImapError::Lost(format!("the server has closed it, or does not report {what}"));
     let uid_validity = folder.uid_validity.ok_or_else(|| lacks("UIDVALIDITY"))?;
     let last_uid = match folder.uid_next {

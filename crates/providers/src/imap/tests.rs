@@ -35,3 +35,17 @@ async fn the_last_uid_is_found_without_uidnext() {
         assert_eq!(examine(&mut session, "INBOX").await.ok(), expected);
     }
 }
+
+#[tokio::test]
+async fn the_name_of_a_folder_is_encoded() {
+    for (name, command) in [
+        ("Rückläufer", r#"EXAMINE "R&APw-ckl&AOQ-ufer""#),
+        ("Q&A", r#"EXAMINE "Q&-A""#),
+        // The example of RFC 3501.
+        ("~peter/mail/台北/日本語", r#"EXAMINE "~peter/mail/&U,BTFw-/&ZeVnLIqe-""#),
+        ("🍰&", r#"EXAMINE "&2DzfcA-&-""#),
+    ] {
+        let mut session = session(vec![(command, "* OK [UIDVALIDITY 5] Ok\r\n".to_owned())]).await;
+        assert!(examine(&mut session, name).await.is_ok(), "{name}");
+    }
+}
