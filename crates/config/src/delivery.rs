@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use baton_providers::Secret;
+use baton_providers::mail_login::MailOAuthConfig;
 use serde::{Deserialize, Serialize};
 
 /// The `delivery` section.
@@ -98,6 +99,9 @@ pub enum ProviderKind {
         /// The password of `user`.
         #[serde(serialize_with = "masked_if_set")]
         password: Option<Secret>,
+        /// How to get tokens for a login without a password.
+        #[serde(flatten)]
+        oauth: Box<SmtpOAuthConfig>,
         /// The sender's mailbox.
         from: String,
         /// The name to send in EHLO. Defaults to the machine's host name.
@@ -108,6 +112,43 @@ pub enum ProviderKind {
         #[serde(flatten)]
         inbound: Box<SmtpInboundConfig>,
     },
+}
+
+/// How an SMTP provider gets OAuth 2.0 tokens, for its relay and its mailbox.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct SmtpOAuthConfig {
+    /// The token endpoint.
+    pub oauth_token_url: Option<String>,
+    /// The client's id.
+    pub oauth_client_id: Option<String>,
+    /// The client's secret.
+    #[serde(serialize_with = "masked_if_set")]
+    pub oauth_client_secret: Option<Secret>,
+    /// The refresh token of a user who has authorised the client.
+    #[serde(serialize_with = "masked_if_set")]
+    pub oauth_refresh_token: Option<Secret>,
+    /// The JSON key of a Google service account, instead of a client.
+    #[serde(serialize_with = "masked_if_set")]
+    pub oauth_service_account: Option<Secret>,
+    /// The scope to request.
+    pub oauth_scope: Option<String>,
+}
+
+impl SmtpOAuthConfig {
+    /// Returns the keys, or `None` if none of them is set.
+    pub fn keys(&self) -> Option<MailOAuthConfig<'_>> {
+        let keys = MailOAuthConfig {
+            token_url: self.oauth_token_url.as_deref(),
+            client_id: self.oauth_client_id.as_deref(),
+            client_secret: self.oauth_client_secret.as_ref(),
+            refresh_token: self.oauth_refresh_token.as_ref(),
+            service_account: self.oauth_service_account.as_ref(),
+            scope: self.oauth_scope.as_deref(),
+        };
+        let has_text = keys.token_url.or(keys.client_id).or(keys.scope).is_some();
+        let has_secret = keys.client_secret.or(keys.refresh_token).or(keys.service_account).is_some();
+        (has_text || has_secret).then_some(keys)
+    }
 }
 
 /// The ways in which the answers to an SMTP provider's emails reach Baton.
@@ -124,7 +165,7 @@ pub struct SmtpInboundConfig {
     pub imap_port: Option<u16>,
     /// The mailbox's user, by default the relay's.
     pub imap_user: Option<String>,
-    /// The password of that user, by default the relay's.
+    /// The password of that user. Without it, the mailbox uses OAuth if that is configured, or the relay's password.
     #[serde(serialize_with = "masked_if_set")]
     pub imap_password: Option<Secret>,
     /// The folder, by default `INBOX`.

@@ -36,7 +36,8 @@ pub use access::{KeyConfig, LimitsConfig, TlsConfig};
 pub use address::{AddressError, listen_address};
 pub use archive::ArchiveConfig;
 pub use delivery::{
-    ChannelConfig, DeliveryConfig, ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpSecurity,
+    ChannelConfig, DeliveryConfig, ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpOAuthConfig,
+    SmtpSecurity,
 };
 pub use embeddings::EmbeddingsConfig;
 pub use error::NodeConfigError;

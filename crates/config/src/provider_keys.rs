@@ -13,7 +13,7 @@ use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::delivery::{ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpSecurity};
+use super::delivery::{ProviderKind, ProviderSection, RecipeConfig, SmtpInboundConfig, SmtpOAuthConfig, SmtpSecurity};
 
 /// The default timeout of a delivery attempt.
 const TIMEOUT_SECONDS: u64 = 10;
@@ -50,6 +50,12 @@ struct ProviderKeys {
     security: Option<SmtpSecurity>,
     user: Option<String>,
     password: Option<Secret>,
+    oauth_token_url: Option<String>,
+    oauth_client_id: Option<String>,
+    oauth_client_secret: Option<Secret>,
+    oauth_refresh_token: Option<Secret>,
+    oauth_service_account: Option<Secret>,
+    oauth_scope: Option<String>,
     from: Option<String>,
     hello_name: Option<String>,
     ca: Option<PathBuf>,
@@ -96,6 +102,14 @@ impl ProviderKeys {
                 security: self.security.unwrap_or_default(),
                 user: self.user,
                 password: self.password,
+                oauth: Box::new(SmtpOAuthConfig {
+                    oauth_token_url: self.oauth_token_url,
+                    oauth_client_id: self.oauth_client_id,
+                    oauth_client_secret: self.oauth_client_secret,
+                    oauth_refresh_token: self.oauth_refresh_token,
+                    oauth_service_account: self.oauth_service_account,
+                    oauth_scope: self.oauth_scope,
+                }),
                 from: self.from.ok_or("from")?,
                 hello_name: self.hello_name,
                 ca: self.ca,
@@ -122,6 +136,9 @@ impl ProviderKeys {
             ("url", self.url),
             ("host", self.host),
             ("user", self.user),
+            ("oauth_token_url", self.oauth_token_url),
+            ("oauth_client_id", self.oauth_client_id),
+            ("oauth_scope", self.oauth_scope),
             ("from", self.from),
             ("hello_name", self.hello_name),
             ("ca", self.ca.map(|path| path.display().to_string())),
@@ -135,6 +152,9 @@ impl ProviderKeys {
             ("secret", self.secret),
             ("authorization", self.authorization),
             ("password", self.password),
+            ("oauth_client_secret", self.oauth_client_secret),
+            ("oauth_refresh_token", self.oauth_refresh_token),
+            ("oauth_service_account", self.oauth_service_account),
             ("webhook_password", self.webhook_password),
             ("imap_password", self.imap_password),
         ];

@@ -15,6 +15,8 @@ const SECRETS: &[&str] = &[
     "cluster.join_token",
     "delivery.providers.*.authorization",
     "delivery.providers.*.imap_password",
+    "delivery.providers.*.oauth_client_secret",
+    "delivery.providers.*.oauth_refresh_token",
     "delivery.providers.*.password",
     "delivery.providers.*.secret",
     "delivery.providers.*.webhook_password",
@@ -28,6 +30,9 @@ const SECRETS: &[&str] = &[
     "sources.secrets.*.secret",
 ];
 
+/// The key whose secret is a JSON file, and so has several lines.
+const SERVICE_ACCOUNT: &str = "delivery.providers.*.oauth_service_account";
+
 /// No password or token is longer. A longer file is the wrong one, and is refused.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
 
@@ -39,6 +44,7 @@ pub(super) fn credentials_directory() -> Option<PathBuf> {
 /// Replaces each `_file` key with the secret in its file. Relative paths are resolved against `credentials`, if given.
 pub(super) fn read(all: &mut RawValue, credentials: Option<&Path>) -> Result<(), NodeConfigError> {
     read_recipe_secrets(all, credentials)?;
+    all.visit("", SERVICE_ACCOUNT, &|fields, prefix, name| replace(fields, prefix, name, credentials, LineLimit::Any))?;
     SECRETS.iter().try_for_each(|secret| {
         all.visit("", secret, &|fields, prefix, name| replace(fields, prefix, name, credentials, LineLimit::One))
     })

@@ -65,7 +65,13 @@ fn unknown_keys(key: &str, provider: &ProviderSection, table: &RawValue) -> Vec<
 /// Warns about keys that take effect only with another key or another value.
 fn without_effect(key: &str, provider: &ProviderSection) -> Vec<NodeConfigError> {
     match &provider.kind {
-        ProviderKind::Smtp { user: Some(_), password: None, .. } => {
+        ProviderKind::Smtp { password: Some(_), oauth, inbound, .. }
+            if oauth.keys().is_some() && (inbound.imap_host.is_none() || inbound.imap_password.is_some()) =>
+        {
+            let message = "is used instead of the `oauth_` keys: remove it to log in with OAuth";
+            vec![NodeConfigError::new(format!("{key}.password"), message)]
+        }
+        ProviderKind::Smtp { user: Some(_), password: None, oauth, .. } if oauth.keys().is_none() => {
             vec![NodeConfigError::new(
                 format!("{key}.user"),
                 "has no effect without `password`: Baton will not authenticate",

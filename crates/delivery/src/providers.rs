@@ -1,5 +1,6 @@
 //! Builds the providers from a node's configuration.
 
+mod logins;
 mod recipes;
 mod relays;
 mod trial;
@@ -23,6 +24,7 @@ use baton_providers::smtp::{RETURN_PATH_USER_MAX, SmtpConfig, SmtpConfigError, S
 use baton_providers::webhook::{WebhookConfig, WebhookConfigError, WebhookProvider};
 use baton_providers::{ProviderCourier, ProviderRegistration, Secret, UnknownProviderError};
 
+use logins::LoginKeys;
 pub use recipes::RecipeAccount;
 pub use relays::RelayInbound;
 pub use trial::standalone_delivery;
@@ -246,9 +248,9 @@ fn transport(
             };
             Arc::new(CallProvider::new(config).map_err(|error| call_config_error(name, error))?)
         }
-        ProviderKind::Smtp { host, port, security, user, password, from, hello_name, ca, inbound } => {
-            let login = (user.as_ref(), password.as_ref());
-            relays.insert(name.to_owned(), RelayInbound::from_config(name, inbound, login, ca.as_deref())?);
+        ProviderKind::Smtp { host, port, security, user, password, oauth, from, hello_name, ca, inbound } => {
+            let logins = LoginKeys { user: user.as_deref(), password: password.as_ref(), oauth: oauth.keys() };
+            relays.insert(name.to_owned(), RelayInbound::from_config(name, inbound, logins, ca.as_deref())?);
             let config = SmtpConfig {
                 name: name.to_owned(),
                 host: host.clone(),
@@ -258,7 +260,7 @@ fn transport(
                     SmtpSecurity::StartTls => SmtpTlsMode::StartTls,
                     SmtpSecurity::Plaintext => SmtpTlsMode::Plaintext,
                 },
-                credentials: user.clone().zip(password.clone()),
+                credentials: logins.for_relay(name, inbound)?,
                 from: from.clone(),
                 hello_name: hello_name.clone(),
                 return_path: inbound.return_path.clone(),

@@ -238,12 +238,12 @@ impl HttpProvider {
         let mut body = String::from_utf8_lossy(&read_bounded(response, RESPONSE_BYTES_MAX).await).into_owned();
         if let Some(token) = credential {
             body = body.replace(&*token, HIDDEN);
+            if status == StatusCode::UNAUTHORIZED {
+                self.authenticator.invalidate_token(&token).await;
+            }
         }
         if let Some(transcript) = transcript {
             transcript.response = Some(format_http_message(&status.to_string(), &headers, &body));
-        }
-        if status == StatusCode::UNAUTHORIZED {
-            self.authenticator.invalidate_token();
         }
         Ok(self.outcome(response::RawResponse { status: status.as_u16(), headers, body }, &message, delivery))
     }

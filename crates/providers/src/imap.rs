@@ -7,18 +7,19 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use async_imap::error::Error;
-use async_imap::{Client, Session};
+use async_imap::{Authenticator, Client, Session};
 use baton_mail::EMAIL_BYTES_MAX;
 use baton_model::printable::one_line;
 use baton_net::{TlsStream, TrustedCas};
+use baton_ports::channel::ProviderOutcome;
 use futures::TryStreamExt;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use crate::Secret;
+use crate::mail_login::{LoginProof, MailLogin, MailTokens, TOKENS_PER_LOGIN_MAX};
 
 mod folder_name;
 
@@ -29,15 +30,14 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A folder of an IMAP account.
+#[derive(Clone)]
 pub struct ImapMailbox {
     /// The server's host name; its certificate must name it.
     pub host: String,
     /// Its port for implicit TLS.
     pub port: u16,
-    /// The user name.
-    pub user: String,
-    /// The user's password.
-    pub password: Secret,
+    /// The user, and their password or tokens.
+    pub login: MailLogin,
     /// The folder's name, not encoded.
     pub folder: String,
     /// The CAs that may have issued the server's certificate.
@@ -50,9 +50,18 @@ pub enum ImapError {
     /// There is no TLS connection.
     #[error("cannot connect to the IMAP server with TLS ({0}): check `imap_host`, `imap_port` and `ca`")]
     Connect(String),
-    /// The server has refused the login.
-    #[error("the IMAP server refused the login ({0}): check `imap_user` and `imap_password`")]
+    /// The server has refused the password.
+    #[error("the IMAP server refused the login ({0}): check `imap_user` and `imap_password`, or use OAuth")]
     Login(String),
+    /// The server has refused a new token.
+    #[error("the IMAP server refused the OAuth login ({0}): check that the OAuth client may read this user's mailbox")]
+    TokenRefused(String),
+    /// The token endpoint has refused the credentials.
+    #[error("the IMAP login failed: {0}")]
+    GrantRefused(String),
+    /// The token endpoint is unavailable.
+    #[error("the IMAP login failed ({0}): check that this node can reach the token endpoint")]
+    TokenUnavailable(String),
     /// The server has refused to open the folder.
     #[error(
         "the IMAP server cannot open the folder ({0}): check `imap_folder`, which takes the name without any encoding"
@@ -61,6 +70,13 @@ pub enum ImapError {
     /// The connection has broken.
     #[error("the IMAP connection failed: {0}")]
     Lost(String),
+}
+
+impl ImapError {
+    /// Whether the credentials were refused, so that the next login will probably fail too.
+    pub fn is_refused_login(&self) -> bool {
+        matches!(self, Self::Login(_) | Self::TokenRefused(_) | Self::GrantRefused(_))
+    }
 }
 
 /// The state of a folder.
@@ -77,35 +93,81 @@ pub struct FolderState {
 /// A connection on which the user is logged in.
 pub struct ImapSession {
     session: Session<TlsStream<TcpStream>>,
-    folder: String,
+    mailbox: ImapMailbox,
+    /// When its login is about to expire, if it does.
+    renew_at: Option<Instant>,
 }
 
 impl ImapMailbox {
     /// Identifies the folder, without any secret.
     pub fn name(&self) -> String {
-        format!("{} at {} in {}", self.user, self.host, self.folder)
+        format!("{} at {} in {}", self.login.user, self.host, self.folder)
     }
 
-    /// Connects and logs in.
-    pub async fn connect(&self) -> Result<ImapSession, ImapError> {
+    /// Connects and logs in. `now` dates a request for a token.
+    pub async fn connect(&self, now: Timestamp) -> Result<ImapSession, ImapError> {
         let login = async {
-            let stream = self.cas.connect(&self.host, self.port).await;
-            let client = Client::new(stream.map_err(|error| ImapError::Connect(error.to_string()))?);
-            client.login(&self.user, self.password.expose()).await.map_err(|(error, _)| {
-                let refused = |text: String| ImapError::Login(text.replace(self.password.expose(), "(hidden)"));
-                classify(error, refused)
-            })
+            match &self.login.proof {
+                LoginProof::Password(password) => {
+                    let refused = |text: String| ImapError::Login(text.replace(password.expose(), "(hidden)"));
+                    let session = self.greeted().await?.login(&self.login.user, password.expose()).await;
+                    let session = session.map_err(|(error, _)| classify(error, refused))?;
+                    Ok(ImapSession { session, mailbox: self.clone(), renew_at: None })
+                }
+                LoginProof::OAuth(tokens) => self.log_in_with(tokens, now).await,
+            }
         };
         let timed_out = |_| ImapError::Connect(format!("no login within {LOGIN_TIMEOUT:?}"));
-        let session = timeout(LOGIN_TIMEOUT, login).await.map_err(timed_out)??;
-        Ok(ImapSession { session, folder: self.folder.clone() })
+        timeout(LOGIN_TIMEOUT, login).await.map_err(timed_out)?
+    }
+
+    async fn log_in_with(&self, tokens: &MailTokens, now: Timestamp) -> Result<ImapSession, ImapError> {
+        let mut refusal = String::new();
+        for _ in 0..TOKENS_PER_LOGIN_MAX {
+            let response = tokens.response(now).await.map_err(|outcome| match outcome {
+                ProviderOutcome::AccountProblem { reason } => ImapError::GrantRefused(reason),
+                outcome => ImapError::TokenUnavailable(outcome.reason().to_owned()),
+            })?;
+            let session = self.greeted().await?.authenticate("XOAUTH2", Xoauth2(response.message.expose())).await;
+            match session.map_err(|(error, _)| classify(error, ImapError::TokenRefused)) {
+                Ok(session) => {
+                    return Ok(ImapSession { session, mailbox: self.clone(), renew_at: Some(response.renew_at()) });
+                }
+                Err(ImapError::TokenRefused(text)) => refusal = response.redact(&text),
+                Err(error) => return Err(error),
+            }
+            tokens.invalidate(&response).await;
+        }
+        Err(ImapError::TokenRefused(refusal))
+    }
+
+    /// Connects and reads the greeting, which the library would take for the end of an `AUTHENTICATE` exchange.
+    async fn greeted(&self) -> Result<Client<TlsStream<TcpStream>>, ImapError> {
+        let stream = self.cas.connect(&self.host, self.port).await;
+        let mut client = Client::new(stream.map_err(|error| ImapError::Connect(error.to_string()))?);
+        client.read_response().await.map_err(|error| ImapError::Lost(error.kind().to_string()))?;
+        Ok(client)
+    }
+}
+
+/// Sends its message once. A second challenge describes an error, and expects an empty response.
+struct Xoauth2<'a>(&'a str);
+
+impl<'a> Authenticator for Xoauth2<'a> {
+    type Response = &'a str;
+
+    fn process(&mut self, _challenge: &[u8]) -> &'a str {
+        std::mem::take(&mut self.0)
     }
 }
 
 impl ImapSession {
-    /// Opens the folder, or opens it again to see new emails.
-    pub async fn examine(&mut self) -> Result<FolderState, ImapError> {
-        examine(&mut self.session, &self.folder).await
+    /// Opens the folder, or opens it again to see new emails. Logs in again first if the token is about to expire.
+    pub async fn examine(&mut self, now: Timestamp) -> Result<FolderState, ImapError> {
+        if self.renew_at.is_some_and(|at| at <= Instant::now()) {
+            *self = self.mailbox.connect(now).await?;
+        }
+        examine(&mut self.session, &self.mailbox.folder).await
     }
 
     /// Returns the UIDs above `after` of the emails that the server has received on `since` or later, in order.

@@ -7,6 +7,7 @@
 //! * [`delivery`] contains the pure logic behind that choice: circuit breaker, rate limit, concurrency limit and
 //!   failover.
 //! * [`imap`] reads the mailbox in which bounces and replies arrive.
+//! * [`mail_login`] has the passwords and OAuth tokens with which [`smtp`] and [`imap`] log in.
 //! * [`sink`] contains receivers for the demo and for tests: a webhook server and an SMTP server that count sends.
 //!
 //! The crate reads the clock only to measure waits, never for the content of a request. A [`Secret`] is never printed.
@@ -20,6 +21,7 @@ pub mod file;
 pub mod http;
 pub mod imap;
 mod jwt;
+pub mod mail_login;
 mod oauth;
 mod payload;
 mod secret;

@@ -30,10 +30,10 @@ pub(crate) struct OAuthGrant {
 }
 
 enum GrantCredentials {
-    /// Client credentials (RFC 6749 §4.4).
-    Client { id: String, secret: String },
-    /// A signed JWT (RFC 7523).
-    Assertion { signer: Box<JwtSigner>, issuer: String },
+    /// Client credentials, alone (RFC 6749 §4.4) or with a user's refresh token (§6).
+    Client { id: String, secret: String, refresh_token: Option<String> },
+    /// A signed JWT (RFC 7523). `subject` is the user for whom the issuer acts.
+    Assertion { signer: Box<JwtSigner>, issuer: String, subject: Option<String> },
 }
 
 /// The relevant fields of a Google service account's key file.
@@ -46,23 +46,42 @@ struct ServiceAccount {
 }
 
 impl OAuthGrant {
-    pub(crate) fn for_client(url: Url, id: &str, secret: &str, scope: Option<&str>) -> Self {
+    pub(crate) fn for_client(
+        url: Url,
+        id: &str,
+        secret: &str,
+        refresh_token: Option<&str>,
+        scope: Option<&str>,
+    ) -> Self {
         // The id and the secret are encoded before they are joined (RFC 6749 §2.3.1).
         let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect();
-        let credentials = GrantCredentials::Client { id: encoded(id), secret: encoded(secret) };
+        let refresh_token = refresh_token.map(str::to_owned);
+        let credentials = GrantCredentials::Client { id: encoded(id), secret: encoded(secret), refresh_token };
         Self { url, scope: scope.map(str::to_owned), credentials }
     }
 
     /// Returns `None` unless `key_file` is the JSON key of a service account.
-    pub(crate) fn for_service_account(key_file: &str, scope: &str) -> Option<Self> {
+    pub(crate) fn for_service_account(key_file: &str, subject: Option<&str>, scope: &str) -> Option<Self> {
         let file: ServiceAccount = serde_json::from_str(key_file).ok()?;
         let signer = Box::new(JwtSigner::from_rsa(&file.private_key, &file.private_key_id)?);
         Some(Self {
             url: Url::parse(file.token_uri.as_deref().unwrap_or(GOOGLE_TOKEN_URL)).ok()?,
             scope: Some(scope.to_owned()),
-            credentials: GrantCredentials::Assertion { signer, issuer: file.client_email },
+            credentials: GrantCredentials::Assertion {
+                signer,
+                issuer: file.client_email,
+                subject: subject.map(str::to_owned),
+            },
         })
     }
+}
+
+/// An access token.
+#[derive(Clone)]
+pub(crate) struct AccessToken {
+    pub(crate) text: Arc<str>,
+    /// Shortly before it expires.
+    pub(crate) renew_at: Instant,
 }
 
 /// Fetches and caches the access token of one account.
@@ -70,8 +89,8 @@ pub(crate) struct OAuthTokenSource {
     grant: OAuthGrant,
     client: Client,
     timeout: Duration,
-    /// The token and when to renew it. The lock is held during a fetch, so that concurrent attempts wait for it.
-    cached: Mutex<Option<(Arc<str>, Instant)>>,
+    /// The lock is held during a fetch, so that concurrent attempts wait for it.
+    cached: Mutex<Option<AccessToken>>,
 }
 
 impl OAuthTokenSource {
@@ -80,27 +99,24 @@ impl OAuthTokenSource {
     }
 
     /// Returns a valid token. The error is the attempt's outcome.
-    pub(crate) async fn token(&self, now: Timestamp) -> Result<Arc<str>, ProviderOutcome> {
+    pub(crate) async fn token(&self, now: Timestamp) -> Result<AccessToken, ProviderOutcome> {
         let get = async {
             let mut cached = self.cached.lock().await;
-            let held = cached.take().filter(|(_, until)| Instant::now() < *until);
-            let (token, _) = cached.insert(match held {
+            let token = match cached.take().filter(|held| Instant::now() < held.renew_at) {
                 Some(held) => held,
                 None => self.fetch(now).await?,
-            });
-            Ok(Arc::clone(token))
+            };
+            Ok(cached.insert(token).clone())
         };
         timeout(self.timeout, get).await.unwrap_or_else(|_| Err(token_unavailable("the request timed out")))
     }
 
-    /// Discards the cached token, unless a fetch is in progress.
-    pub(crate) fn invalidate(&self) {
-        if let Ok(mut cached) = self.cached.try_lock() {
-            *cached = None;
-        }
+    /// Discards a token that was refused, unless another attempt has replaced it already.
+    pub(crate) async fn invalidate(&self, refused: &str) {
+        self.cached.lock().await.take_if(|held| *held.text == *refused);
     }
 
-    async fn fetch(&self, now: Timestamp) -> Result<(Arc<str>, Instant), ProviderOutcome> {
+    async fn fetch(&self, now: Timestamp) -> Result<AccessToken, ProviderOutcome> {
         let began = Instant::now();
         let response =
             self.request(now)?.send().await.map_err(|error| token_unavailable(transport_failure(&error).reason()))?;
@@ -112,7 +128,8 @@ impl OAuthTokenSource {
                 // Some endpoints send the number as a string.
                 let lifetime =
                     json["expires_in"].to_string().trim_matches('"').parse().unwrap_or(TOKEN_LIFETIME_SECONDS);
-                Ok((token.into(), began + Duration::from_secs(lifetime.min(TOKEN_LIFETIME_SECONDS).into()) * 9 / 10))
+                let renew_at = began + Duration::from_secs(lifetime.min(TOKEN_LIFETIME_SECONDS).into()) * 9 / 10;
+                Ok(AccessToken { text: token.into(), renew_at })
             }
             (200, _) => Err(token_unavailable("the response has no `access_token`")),
             (400..=404, _) => Err(ProviderOutcome::AccountProblem {
@@ -127,16 +144,23 @@ impl OAuthTokenSource {
         let mut request = self.client.post(url.clone()).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let mut form = form_urlencoded::Serializer::new(String::new());
         match credentials {
-            GrantCredentials::Client { id, secret } => {
+            GrantCredentials::Client { id, secret, refresh_token } => {
                 request = request.basic_auth(id, Some(secret));
-                form.append_pair("grant_type", "client_credentials")
-                    .extend_pairs(scope.iter().map(|scope| ("scope", scope)));
+                match refresh_token {
+                    Some(token) => form.append_pair("grant_type", "refresh_token").append_pair("refresh_token", token),
+                    None => form.append_pair("grant_type", "client_credentials"),
+                };
+                form.extend_pairs(scope.iter().map(|scope| ("scope", scope)));
             }
-            GrantCredentials::Assertion { signer, issuer } => {
+            GrantCredentials::Assertion { signer, issuer, subject } => {
                 let iat = now.as_second();
                 let exp = now.as_second() + i64::from(TOKEN_LIFETIME_SECONDS);
-                let assertion = signer
-                    .sign(&json!({"iss": issuer, "scope": scope, "aud": GOOGLE_TOKEN_URL, "iat": iat, "exp": exp}))?;
+                let mut claims =
+                    json!({"iss": issuer, "scope": scope, "aud": GOOGLE_TOKEN_URL, "iat": iat, "exp": exp});
+                if let Some(subject) = subject {
+                    claims["sub"] = json!(subject);
+                }
+                let assertion = signer.sign(&claims)?;
                 form.append_pair("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer")
                     .append_pair("assertion", &assertion);
             }

@@ -21,6 +21,7 @@ use baton_mail::reference;
 use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
 use futures::future::BoxFuture;
+use jiff::Timestamp;
 use lettre::address::{Address, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp::Error as SmtpError;
@@ -30,7 +31,7 @@ use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParam
 use lettre::transport::smtp::response::Response;
 use tokio::time::{Instant, timeout};
 
-use crate::Secret;
+use crate::mail_login::MailLogin;
 use connections::{PooledConnection, SmtpConnectionPool};
 use connector::SmtpConnector;
 use message_data::MessageData;
@@ -67,8 +68,8 @@ pub struct SmtpConfig {
     pub port: u16,
     /// How the connection is protected.
     pub security: SmtpTlsMode,
-    /// User and password, if the relay asks for them.
-    pub credentials: Option<(String, Secret)>,
+    /// The login, if the relay asks for one.
+    pub credentials: Option<MailLogin>,
     /// The default sender, such as `Shop <hello@shop.example>`.
     pub from: String,
     /// The name to send in EHLO. Defaults to the machine's host name.
@@ -183,7 +184,7 @@ impl SmtpProvider {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
         };
-        match timeout(self.timeout, connection.smtp.command(MessageData(transaction.message))).await {
+        match timeout(self.timeout, connection.session.smtp.command(MessageData(transaction.message))).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
@@ -211,8 +212,9 @@ impl SmtpProvider {
     ) -> Result<(PooledConnection<'_>, Vec<String>), ProviderOutcome> {
         let mut closed = None;
         for _ in 0..CONNECTIONS_PER_ATTEMPT_MAX {
-            let mut connection = self.connections.take(closed.take(), transaction.waits_until).await?;
-            match self.send_envelope(&mut connection.smtp, transaction).await {
+            let mut connection =
+                self.connections.take(closed.take(), transaction.began_at, transaction.waits_until).await?;
+            match self.send_envelope(&mut connection.session.smtp, transaction).await {
                 Ok(refused_copies) => return Ok((connection, refused_copies)),
                 // The relay closed the connection while it was idle.
                 Err(EnvelopeError::Smtp(_, error)) if connection.is_reused && is_closed(&error) => {
@@ -330,6 +332,7 @@ impl Provider for SmtpProvider {
                         return_path: return_path.as_ref(),
                         message: &text,
                         waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
+                        began_at: delivery.attempted_at,
                         waits_until: Instant::now() + self.connection_wait(&delivery),
                     })
                     .await
@@ -353,6 +356,7 @@ struct Transaction<'a> {
     return_path: Option<&'a Address>,
     message: &'a str,
     waits_for_copies: bool,
+    began_at: Timestamp,
     /// When the wait for a free connection ends.
     waits_until: Instant,
 }

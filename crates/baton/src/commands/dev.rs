@@ -156,6 +156,7 @@ impl DevArgs {
                 security: SmtpSecurity::Plaintext,
                 user: None,
                 password: None,
+                oauth: Box::default(),
                 from: "baton@localhost".to_owned(),
                 hello_name: None,
                 ca: None,

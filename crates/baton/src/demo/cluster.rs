@@ -222,6 +222,7 @@ fn delivery(app: &HttpSink, secret: Secret, mail: &SmtpSink) -> DeliveryConfig {
         security: SmtpSecurity::Plaintext,
         user: None,
         password: None,
+        oauth: Box::default(),
         from: "shop@shop.example".to_owned(),
         hello_name: None,
         ca: None,

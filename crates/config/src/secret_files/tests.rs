@@ -54,3 +54,18 @@ fn an_error_names_the_key_and_no_secret() {
         assert!(!error.contains("s3cret"), "{error}");
     }
 }
+
+#[test]
+fn oauth_secrets_are_read_from_files() {
+    for (key, secret) in
+        [("oauth_client_secret", "s3cret"), ("oauth_refresh_token", "1//s3cret"), ("oauth_service_account", "{\n}")]
+    {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), secret).unwrap();
+        let relay = json!({"type": "smtp", format!("{key}_file"): file.path().to_str()});
+        let mut all = RawValue::from_json(&json!({"delivery": {"providers": {"relay": relay}}}), &ValueOrigin::Default);
+        read(&mut all, None).unwrap();
+        let value = all.find(&format!("delivery.providers.relay.{key}")).unwrap();
+        assert!(matches!(&value.data, RawData::Text(text) if text == secret), "{key}");
+    }
+}

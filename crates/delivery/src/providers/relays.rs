@@ -8,7 +8,7 @@ use baton_net::TrustedCas;
 use baton_providers::Secret;
 use baton_providers::imap::ImapMailbox;
 
-use super::{ProviderSetupError, check_name_in_urls, key_error};
+use super::{LoginKeys, ProviderSetupError, check_name_in_urls, key_error};
 
 /// The port of IMAP with implicit TLS (RFC 8314).
 const IMAP_PORT: u16 = 993;
@@ -23,22 +23,19 @@ pub struct RelayInbound {
 }
 
 impl RelayInbound {
-    /// `login` is the relay's, which the mailbox uses unless it has its own.
     pub(super) fn from_config(
         name: &str,
         config: &SmtpInboundConfig,
-        login: (Option<&String>, Option<&Secret>),
+        logins: LoginKeys<'_>,
         ca: Option<&Path>,
     ) -> Result<Self, ProviderSetupError> {
         let with_ca = ca.map(TrustedCas::from_system_and_file).transpose();
         let with_ca = with_ca.map_err(|error| key_error(name, "ca", format!("cannot be used: {error}")))?;
-        let missing = |key| key_error(name, key, "is missing: `imap_host` needs it");
         let mailbox = |host: &String| {
             Ok(Arc::new(ImapMailbox {
                 host: host.clone(),
                 port: config.imap_port.unwrap_or(IMAP_PORT),
-                user: config.imap_user.as_ref().or(login.0).ok_or_else(|| missing("imap_user"))?.clone(),
-                password: config.imap_password.as_ref().or(login.1).ok_or_else(|| missing("imap_password"))?.clone(),
+                login: logins.for_mailbox(name, config)?,
                 folder: config.imap_folder.clone().unwrap_or_else(|| "INBOX".to_owned()),
                 cas: with_ca.unwrap_or_else(TrustedCas::from_system),
             }))

@@ -6,7 +6,26 @@ use super::*;
 fn configuration_errors_name_the_provider_key_and_fix() {
     let webhook = "type = 'webhook'\nurl = 'http://127.0.0.1:1/'\nsecret = 'whsec_YQ=='\n";
     let relay = "type = 'smtp'\nhost = 'localhost'\nport = 25\nfrom = 'a@b.example'\n";
+    let client = "oauth_token_url = 'https://login.example/token'\noauth_client_id = 'baton'\n";
+    let oauth = format!("{relay}{client}oauth_client_secret = 's3cret'\n");
     let table = [
+        (format!("{oauth}user = 'a'\nimap_host = 'localhost'"), ""),
+        (format!("{oauth}imap_user = 'a'\nimap_host = 'localhost'"), ""),
+        (oauth.clone(), "delivery.providers.one.user is missing: OAuth needs"),
+        (format!("{relay}{client}user = 'a'"), "delivery.providers.one.oauth_client_secret is missing"),
+        (
+            format!("{relay}{client}user = 'a'\npassword = 'b'\nimap_host = 'localhost'"),
+            "delivery.providers.one.oauth_client_secret is missing",
+        ),
+        (format!("{oauth}user = 'a'").replace("https://", ""), "delivery.providers.one.oauth_token_url is not a URL"),
+        (
+            format!("{oauth}user = 'a'\noauth_service_account = 's3cret'"),
+            "delivery.providers.one.oauth_service_account conflicts with",
+        ),
+        (
+            format!("{relay}user = 'a'\noauth_service_account = 's3cret'"),
+            "delivery.providers.one.oauth_service_account is not a service account key",
+        ),
         (webhook.to_owned(), ""),
         (relay.to_owned(), ""),
         ("type = 'file'\npath = '/nowhere/at/all'\n".to_owned(), ""),

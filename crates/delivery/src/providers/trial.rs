@@ -140,7 +140,7 @@ impl ProviderTrial {
             });
         }
         let mailbox = match providers.relays.values().find_map(|relay| relay.mailbox.as_ref()) {
-            Some(mailbox) => Some(open(mailbox).await),
+            Some(mailbox) => Some(open(mailbox, &*clock).await),
             None => None,
         };
         let courier = providers.into_courier(clock, Some(&references))?;
@@ -153,8 +153,9 @@ impl ProviderTrial {
     }
 }
 
-async fn open(mailbox: &ImapMailbox) -> Result<(String, u32), ImapError> {
-    Ok((mailbox.name(), mailbox.connect().await?.examine().await?.emails))
+async fn open(mailbox: &ImapMailbox, clock: &dyn Clock) -> Result<(String, u32), ImapError> {
+    let now = clock.wall_now();
+    Ok((mailbox.name(), mailbox.connect(now).await?.examine(now).await?.emails))
 }
 
 /// Creates a delivery attempt for a message that belongs to no customer.

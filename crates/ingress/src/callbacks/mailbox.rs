@@ -76,7 +76,7 @@ impl MailboxReader {
         let mut first = None;
         while !callbacks.links.system.has_documents() {
             let now = callbacks.providers.clock.wall_now();
-            first = Some(MailboxPosition::resume(first, self.mailbox.name(), session.examine().await?, now));
+            first = Some(MailboxPosition::resume(first, self.mailbox.name(), session.examine(now).await?, now));
             callbacks.providers.set_mailbox_error(&self.provider, None);
             sleep(POLL_EVERY).await;
         }
@@ -85,7 +85,7 @@ impl MailboxReader {
         let mut current = stored.clone().or(first);
         loop {
             let now = callbacks.providers.clock.wall_now();
-            let folder = session.examine().await?;
+            let folder = session.examine(now).await?;
             let mut position = MailboxPosition::resume(current, self.mailbox.name(), folder, now);
             let mut uids = Vec::new();
             if folder.last_uid > position.last_uid {
@@ -131,8 +131,10 @@ impl MailboxReader {
         if let Some((_, error)) = recent {
             return Err(error);
         }
-        let session = self.mailbox.connect().await;
-        if let Err(error @ ImapError::Login(_)) = &session {
+        let session = self.mailbox.connect(self.callbacks.providers.clock.wall_now()).await;
+        if let Err(error) = &session
+            && error.is_refused_login()
+        {
             *refusal() = Some((Instant::now(), error.clone()));
         }
         session

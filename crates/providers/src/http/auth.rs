@@ -57,10 +57,10 @@ impl Authenticator {
             Some(RecipeAuth::Oauth { url, id, secret, scope }) => {
                 let url = Url::parse(keys.get(url)?)
                     .map_err(|_| AccountError::new(url, "is not a URL: expected `https://…`"))?;
-                fetched(OAuthGrant::for_client(url, keys.get(id)?, keys.get(secret)?, scope.as_deref()))
+                fetched(OAuthGrant::for_client(url, keys.get(id)?, keys.get(secret)?, None, scope.as_deref()))
             }
             Some(RecipeAuth::Google { key, scope }) => {
-                fetched(OAuthGrant::for_service_account(keys.get(key)?, scope).ok_or_else(|| {
+                fetched(OAuthGrant::for_service_account(keys.get(key)?, None, scope).ok_or_else(|| {
                     AccountError::new(key, "is not a service account key: expected the contents of its JSON file")
                 })?)
             }
@@ -98,7 +98,7 @@ impl Authenticator {
                 return Ok(None);
             }
             Self::Aws(aws) => return aws.sign(request).map(|()| None),
-            Self::OAuth(fetched) => bearer(fetched.token(now).await?),
+            Self::OAuth(fetched) => bearer(fetched.token(now).await?.text),
             Self::Apns { team_id, tokens } => {
                 bearer(tokens.get("", now, || json!({"iss": team_id, "iat": now.as_second()}))?)
             }
@@ -111,9 +111,9 @@ impl Authenticator {
     }
 
     /// Discards a cached access token after the provider has rejected it.
-    pub(super) fn invalidate_token(&self) {
+    pub(super) async fn invalidate_token(&self, token: &str) {
         if let Self::OAuth(fetched) = self {
-            fetched.invalidate();
+            fetched.invalidate(token).await;
         }
     }
 }

@@ -11,12 +11,12 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::time::Duration;
 
 use baton_ports::channel::ProviderOutcome;
-use lettre::transport::smtp::client::AsyncSmtpConnection;
+use jiff::Timestamp;
 use lettre::transport::smtp::commands::Rset;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::connector::{OpenError, SmtpConnector};
+use super::connector::{OpenError, SmtpConnector, SmtpSession};
 
 /// A connection that was idle for longer is discarded. A firewall may have dropped it silently, and an attempt would
 /// then wait for a reply that never comes.
@@ -48,13 +48,13 @@ struct PoolState {
 }
 
 struct IdleConnection {
-    connection: AsyncSmtpConnection,
+    session: SmtpSession,
     since: Instant,
 }
 
 /// A connection that is ready for a transaction. Dropping it closes it.
 pub(super) struct PooledConnection<'p> {
-    pub(super) smtp: AsyncSmtpConnection,
+    pub(super) session: SmtpSession,
     /// Whether it was idle before, so that the relay may have closed it.
     pub(super) is_reused: bool,
     lease: Lease<'p>,
@@ -85,6 +85,7 @@ impl SmtpConnectionPool {
     pub(super) async fn take<'p>(
         &'p self,
         closed: Option<PooledConnection<'p>>,
+        now: Timestamp,
         deadline: Instant,
     ) -> Result<PooledConnection<'p>, ProviderOutcome> {
         let mut kept = closed.map(|closed| closed.lease);
@@ -94,16 +95,16 @@ impl SmtpConnectionPool {
                 Some(lease) => (lease, None),
                 None => timeout_at(deadline, self.next_lease()).await.map_err(|_| all_busy())?,
             };
-            if let Some(smtp) = idle {
-                return Ok(PooledConnection { smtp, is_reused: true, lease });
+            if let Some(session) = idle {
+                return Ok(PooledConnection { session, is_reused: true, lease });
             }
-            match self.connector.open().await {
-                Ok(smtp) => {
+            match self.connector.open(now).await {
+                Ok(session) => {
                     if std::mem::take(&mut lease.is_probe) {
                         self.state().probe_at = Instant::now();
                         self.changed.notify_one();
                     }
-                    return Ok(PooledConnection { smtp, is_reused: false, lease });
+                    return Ok(PooledConnection { session, is_reused: false, lease });
                 }
                 Err(OpenError::Refused(reason)) => {
                     lease.is_refused = true;
@@ -123,13 +124,13 @@ impl SmtpConnectionPool {
     }
 
     /// Waits until a connection is idle, or until another may be opened.
-    async fn next_lease(&self) -> (Lease<'_>, Option<AsyncSmtpConnection>) {
+    async fn next_lease(&self) -> (Lease<'_>, Option<SmtpSession>) {
         let _turn = self.queue.lock().await;
         loop {
             let probe_at = {
                 let mut state = self.state();
                 state.close_expired();
-                let idle = state.idle.pop().map(|idle| idle.connection);
+                let idle = state.idle.pop().map(|idle| idle.session);
                 let is_probe = idle.is_none() && state.leased >= state.limit;
                 if !is_probe || Instant::now() >= state.probe_at {
                     state.leased += 1;
@@ -149,14 +150,14 @@ impl SmtpConnectionPool {
     /// Keeps a connection whose transaction has ended. The provider's slots bound the pool, because a connection is
     /// opened only when none is idle.
     pub(super) fn put_back(&self, connection: PooledConnection<'_>) {
-        self.state().idle.push(IdleConnection { connection: connection.smtp, since: Instant::now() });
+        self.state().idle.push(IdleConnection { session: connection.session, since: Instant::now() });
         self.expiry_task.call_once(|| drop(tokio::spawn(keep_closing_expired(Arc::downgrade(&self.state)))));
     }
 
     /// Resets a refused transaction and returns the connection to the pool, because relays reject clients that open too
     /// many.
     pub(super) async fn abort_transaction(&self, mut connection: PooledConnection<'_>) {
-        if let Ok(Ok(_)) = timeout(self.connector.config.connect_timeout, connection.smtp.command(Rset)).await {
+        if let Ok(Ok(_)) = timeout(self.connector.config.connect_timeout, connection.session.smtp.command(Rset)).await {
             self.put_back(connection);
         }
     }
@@ -172,7 +173,8 @@ impl PoolState {
     }
 
     fn close_expired(&mut self) {
-        self.idle.retain(|idle| idle.since.elapsed() <= IDLE_FOR_MAX);
+        let now = Instant::now();
+        self.idle.retain(|idle| now - idle.since <= IDLE_FOR_MAX && idle.session.renew_at.is_none_or(|at| now < at));
     }
 }
 

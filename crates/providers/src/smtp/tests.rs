@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use super::COPY_ATTEMPTS_MAX;
 use super::*;
 use crate::sink::SmtpSink;
-use crate::testing;
 use crate::testing::relay::{LOOPBACK, SLOW, config, relay};
+use crate::{Secret, testing};
 
 fn provider(address: SocketAddr) -> SmtpProvider {
     SmtpProvider::new(config(address)).unwrap()
@@ -158,7 +158,7 @@ async fn a_refused_login_is_the_fault_of_the_account() {
     let offers_none = relay(&["220 hi", HELLO]);
     for (address, expected) in [(accepts.await, "accepted"), (refuses.await, "our_fault"), (offers_none.await, "retry")]
     {
-        let credentials = Some(("user".to_owned(), Secret::new("hunter2!")));
+        let credentials = Some(MailLogin::with_password("user", Secret::new("hunter2!")));
         let config = SmtpConfig { credentials, ..config(address) };
         let outcome = SmtpProvider::new(config).unwrap().deliver(testing::email(1, 1)).await;
         assert_eq!(outcome.name(), expected, "{outcome:?}");
@@ -237,7 +237,7 @@ async fn required_tls_is_never_downgraded() {
 
 #[test]
 fn configuration_errors_omit_the_password() {
-    let credentials = Some(("user".to_owned(), Secret::new("hunter2!")));
+    let credentials = Some(MailLogin::with_password("user", Secret::new("hunter2!")));
     let config = SmtpConfig { from: "shop".to_owned(), credentials, ..config(LOOPBACK) };
     assert!(!format!("{config:?}").contains("hunter2"));
     let error = SmtpProvider::new(config).err().unwrap().to_string();

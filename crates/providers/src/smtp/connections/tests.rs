@@ -56,7 +56,7 @@ impl LimitedRelay {
     }
 
     async fn take(&self, wait: Duration) -> Result<PooledConnection<'_>, ProviderOutcome> {
-        self.provider.connections.take(None, Instant::now() + wait).await
+        self.provider.connections.take(None, Timestamp::UNIX_EPOCH, Instant::now() + wait).await
     }
 
     /// Sets the time until the next probe, so that no test depends on its own speed.
