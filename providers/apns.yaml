@@ -9,7 +9,7 @@ needs: [key, key_id, team_id, topic]
 request:
   post: "https://api.push.apple.com/3/device/{{ to }}"
   auth: {apns: {key: key, key_id: key_id, team_id: team_id}}
-  headers: {apns-topic: "{{ topic }}", apns-push-type: alert, apns-id: "{{ uuid }}"}
+  headers: {apns-topic: "{{ topic }}", apns-push-type: alert, apns-id: "{{ uuid }}", apns-expiration: "{{ deadline }}"}
   json:
     aps: {alert: {title: "{{ title }}", body: "{{ body }}"}}
     data: "{{ data }}"

@@ -14,6 +14,9 @@ request:
       token: "{{ to }}"
       notification: {title: "{{ title }}", body: "{{ body }}"}
       data: "{{ data_texts }}"
+      # FCM refuses a time to live of more than four weeks.
+      android: {ttl: "{{ seconds_to_deadline < 2419200 ? seconds_to_deadline : 2419200 }}s"}
+      apns: {headers: {apns-expiration: "{{ deadline != null ? string(deadline) : null }}"}}
 answers:
   - {when: status == 200, accepted: body.name}
   # Only `UNREGISTERED` invalidates a token: `INVALID_ARGUMENT` may refer to the message, and a plain 404 to the

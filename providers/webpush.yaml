@@ -2,6 +2,7 @@
 #
 # Set `public_key` and `private_key` to your VAPID keys in base64url, as printed by `npx web-push generate-vapid-keys`.
 # Set `contact` to `mailto:` followed by your email address. Your service worker receives the `json` object below.
+# A push service keeps a message until its deadline, and for at most `ttl_seconds`.
 channel: push
 platforms: [web]
 hosts: [fcm.googleapis.com, jmt17.google.com, updates.push.services.mozilla.com, "*.push.apple.com", "*.notify.windows.com"]
@@ -10,7 +11,8 @@ optional: {ttl_seconds: 86400}
 request:
   post: "{{ device.endpoint }}"
   auth: {vapid: {public_key: public_key, private_key: private_key, subject: contact}}
-  headers: {TTL: "{{ ttl_seconds }}"}
+  headers:
+    TTL: "{{ deadline != null && seconds_to_deadline < int(ttl_seconds) ? seconds_to_deadline : ttl_seconds }}"
   json: {id: "{{ id }}", title: "{{ title }}", body: "{{ body }}", data: "{{ data }}"}
 answers:
   - {when: "status in [201, 202]", accepted: true}

@@ -2,7 +2,8 @@
 
 use baton_model::taxonomy::ChannelKind;
 
-const COMMON_VARIABLES: [&str; 7] = ["id", "uuid", "category", "to", "ref", "ref_parts", "callback"];
+const COMMON_VARIABLES: [&str; 9] =
+    ["id", "uuid", "category", "to", "ref", "ref_parts", "callback", "deadline", "seconds_to_deadline"];
 
 /// The variable with the copies, custom headers and attachments of an email.
 pub(crate) const EXTRAS: &str = "extras";

@@ -113,9 +113,22 @@ impl RecipeTest<'_> {
             .filter(|link| link.starts_with(PUBLIC_URL))
             .unwrap_or_default();
         let callback = format!("{PUBLIC_URL}/providers/{name}/{reference}");
+        let [deadline, seconds] = ["$DEADLINE", "$SECONDS"]
+            .map(|placeholder| placeholder_value(&sample["request"]["body"], &sent, placeholder).unwrap_or_default());
+        if *name == "fcm" {
+            // The default of `max_defer` is 48 hours.
+            assert!((47 * 3_600..=48 * 3_600).contains(&seconds.parse::<u32>().unwrap()), "{seconds}");
+        }
         let expected = fill_placeholders(
             &sample["request"],
-            &[("$REF", &reference), ("$CALLBACK", &callback), ("$UNSUBSCRIBE", &link), ("$ID", &message.id)],
+            &[
+                ("$REF", &reference),
+                ("$CALLBACK", &callback),
+                ("$UNSUBSCRIBE", &link),
+                ("$ID", &message.id),
+                ("$DEADLINE", &deadline),
+                ("$SECONDS", &seconds),
+            ],
         );
         assert_eq!((&json!(received.line), &sent), (&expected["line"], &expected["body"]), "{name}");
         for (header, value) in expected["headers"].as_object().unwrap() {

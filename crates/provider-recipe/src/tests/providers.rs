@@ -8,19 +8,28 @@ use serde_json::{Value, json};
 
 use crate::ResponseClass::{self, AccountProblem, InvalidAddress, Postponed, Refused, Throttled};
 use crate::recipe::AccountKeySpec;
-use crate::{HttpResponse, ProviderAccount, Recipe, ReplyKeyword, WebhookReport, built_in};
+use crate::{HttpRequest, HttpResponse, ProviderAccount, Recipe, ReplyKeyword, WebhookReport, built_in};
 
 fn recipe(name: &str) -> Recipe {
     Recipe::read(name, built_in().into_iter().find(|(known, _)| *known == name).unwrap().1).unwrap()
 }
 
-/// Classifies a response with the built-in recipe `name`. `message` has the relevant variables, and may override
-/// account settings.
-fn classify(name: &str, status: u16, body: &Value, message: &Value) -> Option<ResponseClass> {
+fn account(name: &str) -> ProviderAccount {
     let recipe = recipe(name);
     let needed = recipe.keys.iter().filter(|(_, key)| matches!(key, AccountKeySpec::Required));
     let given: BTreeMap<_, _> = needed.map(|(name, _)| (name.as_str(), "value")).collect();
-    let account = ProviderAccount::new(recipe.clone(), &given).unwrap();
+    ProviderAccount::new(recipe.clone(), &given).unwrap()
+}
+
+/// Builds a request with the built-in recipe `name`. `message` may override account settings.
+fn request(name: &str, message: &Value) -> HttpRequest {
+    account(name).request(&serde_json::from_value(message.clone()).unwrap()).unwrap()
+}
+
+/// Classifies a response with the built-in recipe `name`. `message` has the relevant variables, and may override
+/// account settings.
+fn classify(name: &str, status: u16, body: &Value, message: &Value) -> Option<ResponseClass> {
+    let account = account(name);
     let value = |json: Value| serde_json::from_value(json).unwrap();
     let response =
         HttpResponse { status, headers: value(json!({"x-amzn-errortype": body["type"]})), body: value(body.clone()) };
@@ -228,5 +237,28 @@ fn vendors_give_html_and_raw_emails_as_text() {
     ] {
         let parsed = parse_webhook(name, &body);
         assert_eq!((&*parsed.replies[0].text, parsed.unmatched), ("Cancel order 77", Vec::new()), "{body}");
+    }
+}
+
+#[test]
+fn push_recipes_pass_on_the_deadline() {
+    for (seconds, fcm, web_push) in
+        [(Some(900), Some("900s"), "900"), (Some(9_000_000), Some("2419200s"), "86400"), (None, None, "86400")]
+    {
+        let deadline = seconds.map(|seconds| 1_800_000_000 + seconds);
+        let mut message = json!({"to": "a", "body": "b", "device": {"endpoint": "https://push.example"}});
+        (message["deadline"], message["seconds_to_deadline"]) = (json!(deadline), json!(seconds));
+        let header = |name, header: &str, message: &Value| {
+            request(name, message).headers.into_iter().find_map(|(name, value)| (name == header).then_some(value))
+        };
+        let expiration = deadline.map(|deadline| deadline.to_string());
+        assert_eq!(header("apns", "apns-expiration", &message), expiration);
+        assert_eq!(header("webpush", "ttl", &message).unwrap(), web_push);
+        let sent: Value = serde_json::from_str(&request("fcm", &message).body).unwrap();
+        assert_eq!(sent["message"]["android"]["ttl"], json!(fcm));
+        assert_eq!(sent["message"]["apns"]["headers"]["apns-expiration"], json!(expiration));
+        // A configured value is a string.
+        message["ttl_seconds"] = json!("86400");
+        assert_eq!(header("webpush", "ttl", &message).unwrap(), web_push);
     }
 }

@@ -225,3 +225,16 @@ async fn a_host_that_is_down_does_not_count_against_the_other_hosts() {
     let outcome = provider.deliver(testing::push_message(1, 1)).await;
     assert!(matches!(outcome, ProviderOutcome::Postponed { .. }), "{outcome:?}");
 }
+
+#[tokio::test]
+async fn a_recipe_gets_the_deadline() {
+    let (origin, requests) = server(&[(200, "")]).await;
+    let request = format!("{{post: '{origin}/{{{{ deadline }}}}/{{{{ seconds_to_deadline }}}}', form: {{a: send}}}}");
+    let delivery = DeliveryAttempt {
+        attempted_at: Timestamp::from_second(100).unwrap(),
+        deadline: Timestamp::from_second(1_000).ok(),
+        ..testing::push_message(1, 1)
+    };
+    assert_eq!(provider("sms", &request, &[]).unwrap().deliver(delivery).await.name(), "accepted");
+    assert!(requests.await.unwrap()[0].starts_with("POST /1000/900 "));
+}

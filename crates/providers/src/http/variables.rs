@@ -44,6 +44,10 @@ pub(super) fn for_delivery(
     };
     let mut all = VariablesBuilder::default();
     all.text("id", id).text("uuid", uuid(delivery.send_id)).text("category", category.to_owned());
+    if let Some(deadline) = delivery.deadline {
+        let seconds = deadline.duration_since(delivery.attempted_at).as_secs().max(0);
+        all.value("deadline", deadline.as_second().into()).value("seconds_to_deadline", seconds.into());
+    }
     if let Some(SendReference { text, callback }) = reference {
         let parts = text.as_bytes().chunks(PART_CHARS).map(|part| Value::from(&*String::from_utf8_lossy(part)));
         all.value("ref_parts", Value::List(parts.collect())).text("ref", text).text("callback", callback);
