@@ -13,10 +13,11 @@ request:
     To: "{{ to }}"
     From: "{{ from }}"
     Twiml: >-
-      <Response>{{ callback != null ? '<Gather numDigits="1" finishOnKey="" action="' + callback + '">' : '' }}<Say
+      <Response>{{ callback != null ? '<Gather numDigits="1" finishOnKey="" action="' + callback + '#rc=3&amp;rp=all">' : '' }}<Say
       language="{{ language }}" voice="{{ voice }}">{{ body_escaped }}</Say>{{ callback != null ? '</Gather>' : ''
       }}</Response>
-    StatusCallback: "{{ callback }}"
+    # The fragment makes Twilio repeat a request after a 5xx. Twilio neither sends nor signs it.
+    StatusCallback: "{{ callback }}#rc=3&rp=all"
 answers:
   - {when: "status in [200, 201]", accepted: body.sid}
   - {when: "status in [401, 403, 404] || body.code in [10005, 20005, 21210, 21212, 21213]", our_fault: body.message}

@@ -1,7 +1,8 @@
 # Twilio Programmable Messaging: https://www.twilio.com/docs/messaging/api/message-resource
 #
 # Set `token` to the account's auth token. Delivery reports need no setup. To receive replies, set the phone number's
-# webhook to this provider's webhook URL.
+# webhook to this provider's webhook URL followed by `#rc=3&rp=all`. Without that, Twilio does not repeat a request
+# after a 5xx, and a STOP can be lost. Twilio neither sends nor signs that part of a URL.
 channel: sms
 # `from` is a phone number, an alphanumeric sender name, or the id of a messaging service.
 needs: [account, token, from]
@@ -19,7 +20,7 @@ request:
     ContentSid: "{{ held.name.matches('^HX[0-9a-fA-F]{32}$') ? held.name : null }}"
     ContentVariables: "{{ held.name.matches('^HX[0-9a-fA-F]{32}$') ? held.numbered : null }}"
     Body: "{{ held != null && held.name.matches('^HX[0-9a-fA-F]{32}$') ? null : body }}"
-    StatusCallback: "{{ callback }}"
+    StatusCallback: "{{ callback }}#rc=3&rp=all"
 answers:
   - {when: "status in [200, 201]", accepted: body.sid}
   # A number without `+` is not marked as invalid, because it may only be missing its country code.

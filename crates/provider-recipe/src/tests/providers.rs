@@ -262,3 +262,16 @@ fn push_recipes_pass_on_the_deadline() {
         assert_eq!(header("webpush", "ttl", &message).unwrap(), web_push);
     }
 }
+
+#[test]
+fn twilio_is_asked_to_repeat_a_failed_webhook() {
+    for (name, urls) in [("twilio", 1), ("twilio-voice", 2)] {
+        let mut message = json!({"to": "+15550100", "body": "b", "body_escaped": "b"});
+        assert!(!request(name, &message).body.contains("StatusCallback"), "{name}");
+        message["callback"] = json!("https://shop.example/providers/twilio/a");
+        let body = request(name, &message).body;
+        let form: BTreeMap<_, _> = form_urlencoded::parse(body.as_bytes()).collect();
+        assert_eq!(form["StatusCallback"], "https://shop.example/providers/twilio/a#rc=3&rp=all");
+        assert_eq!(form.values().filter(|value| value.contains("/a#rc=3&")).count(), urls, "{name}");
+    }
+}
