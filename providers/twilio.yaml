@@ -44,13 +44,14 @@ outcomes:
     - {when: "body.ErrorCode in ['21211', '21614']", is: bounced}
     - {when: "body.MessageStatus in ['undelivered', 'failed', 'canceled']", is: undelivered}
   replies:
-    when: "body.SmsStatus == 'received'"
-    from: body.From
+    # Error 21610 in a report means that the recipient has sent STOP, which Baton has missed. It counts as that reply.
+    when: "body.SmsStatus == 'received' || body.ErrorCode == '21610'"
+    from: "has(body.ErrorCode) && body.ErrorCode == '21610' ? body.To : body.From"
     id: body.MessageSid
     text: [body.Body, body.ButtonText]
     attachments: "body.filter(name, name.startsWith('MediaContentType')).map(name, body[name])"
     payload: body.ButtonPayload
-    keyword: body.OptOutType
+    keyword: "has(body.ErrorCode) && body.ErrorCode == '21610' ? 'STOP' : body.OptOutType"
     # Twilio replies to its standard English keywords itself, except on short codes.
-    confirmed: has(body.OptOutType) || size(body.To) > 6 && word in ['stop', 'stopall', 'unsubscribe', 'end', 'quit', 'revoke', 'optout', 'cancel', 'start', 'unstop', 'help', 'info']
+    confirmed: has(body.OptOutType) || has(body.ErrorCode) && body.ErrorCode == '21610' || size(body.To) > 6 && word in ['stop', 'stopall', 'unsubscribe', 'end', 'quit', 'revoke', 'optout', 'cancel', 'start', 'unstop', 'help', 'info']
   answer: {content_type: text/xml, body: <Response/>}

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::account::{FakeAccount, body};
 use super::fixture::{ProviderFixture, state_and_reason};
-use super::webhook::ProviderWebhook;
+use super::webhook::{ProviderWebhook, reference};
 use crate::harness::eventually;
 
 const NUMBER: &str = "4915100000001";
@@ -65,6 +65,22 @@ async fn stop_applies_to_current_and_future_owners_of_the_number() {
     assert_eq!(keywords, ["stop", "start", "help"]);
     assert!(fixture.newest("ben").await.reply_time.is_none(), "a keyword answers no message");
     assert!(fixture.operator.run("message opt-out +4915100000001 --start").await.starts_with("opted back in"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn twilios_late_error_21610_stops_other_providers_too() {
+    let accounts = [FakeAccount::start("twilio").await, FakeAccount::start("vonage").await];
+    let [twilio, vonage] = &accounts;
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    let to = format!("+{NUMBER}");
+    fixture.add_customer("ada", twilio, &json!({"phone": to})).await;
+    assert_eq!(fixture.send("ada", "twilio").await.state, "accepted");
+    let end = format!("/{}", reference(twilio, &twilio.take_requests()[0]));
+    let report = json!({"MessageSid": "SM1342", "MessageStatus": "failed", "SmsStatus": "failed", "ErrorCode": "21610", "To": to});
+    ProviderWebhook::signed(twilio, &end, &report).deliver(&fixture).await;
+    assert!(fixture.newest("ada").await.undeliver_time.is_some());
+    assert_eq!(state_and_reason(&fixture.send("ada", "vonage").await), "failed unsubscribed");
+    assert_eq!((twilio.take_requests().len(), vonage.take_requests().len()), (0, 0));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -275,3 +275,17 @@ fn twilio_is_asked_to_repeat_a_failed_webhook() {
         assert_eq!(form.values().filter(|value| value.contains("/a#rc=3&")).count(), urls, "{name}");
     }
 }
+
+#[test]
+fn twilios_late_error_21610_is_an_opt_out_of_the_recipient() {
+    for (code, expected) in [("21610", vec![("15550100", Some(ReplyKeyword::Stop), true)]), ("30005", Vec::new())] {
+        let report = json!({
+            "MessageSid": "SM1", "MessageStatus": "failed", "SmsStatus": "failed", "ErrorCode": code,
+            "To": "+15550100", "From": "+15550199",
+        });
+        let parsed = parse_webhook("twilio", &report);
+        let replies = parsed.replies.iter().map(|reply| (reply.from.as_str(), reply.keyword, reply.is_confirmed));
+        assert_eq!(replies.collect::<Vec<_>>(), expected);
+        assert_eq!((parsed.reports[0].status, parsed.unmatched.len()), (Undelivered, 0));
+    }
+}
