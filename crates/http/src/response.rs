@@ -100,7 +100,7 @@ impl IngressError {
             Self::UnknownEndpoint
             | Self::UnknownProvider
             | Self::RetryLater { .. }
-            | Self::Webhook(WebhookError::NoSource | WebhookError::Unavailable(_)) => None,
+            | Self::Webhook(WebhookError::NoSource | WebhookError::NoPassword | WebhookError::Unavailable(_)) => None,
             Self::Webhook(WebhookError::Unauthenticated(_)) => Some("signature"),
             Self::Access(refusal) => Some(refusal.reason()),
             Self::TooLarge(_) => Some("too_large"),
@@ -126,7 +126,7 @@ impl IngressError {
             Self::UnknownEndpoint | Self::UnknownProvider | Self::Webhook(WebhookError::NoSource) => {
                 StatusCode::NOT_FOUND
             }
-            Self::Webhook(WebhookError::Unauthenticated(_)) => StatusCode::UNAUTHORIZED,
+            Self::Webhook(WebhookError::NoPassword | WebhookError::Unauthenticated(_)) => StatusCode::UNAUTHORIZED,
             // After 429 Intercom sends nothing for up to two hours.
             Self::Webhook(WebhookError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Access(refusal) => status_of(refusal),
@@ -140,6 +140,7 @@ impl IngressError {
             Self::UnknownEndpoint => ("no_call", self.to_string()),
             Self::UnknownProvider => ("no_provider", self.to_string()),
             Self::Webhook(WebhookError::NoSource) => ("no_source", self.to_string()),
+            Self::Webhook(WebhookError::NoPassword) => ("signature", self.to_string()),
             Self::Access(AccessError::NoKey) => (
                 "no_key",
                 "missing write key: send it as a bearer token or as the user name of basic authentication; \

@@ -75,7 +75,11 @@ impl CallbackReceiver for ProviderCallbacks {
     fn receive(&self, callback: CallbackRequest) -> BoxFuture<'_, Result<CallbackResponse, WebhookError>> {
         let take = async move {
             let provider = callback.provider.clone();
-            let count_refusal = |_: &_| self.providers.count_inbound(&provider, 0, 0, &[UnmatchedReason::Refused]);
+            let count_refusal = |error: &WebhookError| {
+                if *error != WebhookError::NoPassword {
+                    self.providers.count_inbound(&provider, 0, 0, &[UnmatchedReason::Refused]);
+                }
+            };
             match self.read(callback).await.inspect_err(count_refusal)? {
                 ParsedCallback::Challenge(body) => {
                     return Ok(CallbackResponse { content_type: "text/plain".to_owned(), body });
@@ -165,6 +169,7 @@ impl ProviderCallbacks {
         });
         read.await.map_err(|error| WebhookError::Unavailable(error.to_string()))?.map_err(|disbelief| match disbelief {
             VerificationError::NoWebhook => WebhookError::NoSource,
+            VerificationError::NoPassword => WebhookError::NoPassword,
             VerificationError::Unauthenticated(reason) => WebhookError::Unauthenticated(reason),
             VerificationError::Malformed(reason) => WebhookError::Malformed(reason),
         })

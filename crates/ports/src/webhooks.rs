@@ -56,6 +56,11 @@ pub enum WebhookError {
     /// There is no webhook at this path.
     #[error("unknown webhook: run `baton source list` to see the path of each source")]
     NoSource,
+    /// The request has no password. It is not counted as refused, because some senders wait to be asked for theirs.
+    #[error(
+        "the password is missing: send it by basic authentication, as a bearer token, or as `password` in the query"
+    )]
+    NoPassword,
     /// The request does not prove who sent it.
     #[error("{0}")]
     Unauthenticated(String),

@@ -41,6 +41,9 @@ pub enum VerificationError {
     /// The recipe defines no webhook.
     #[error("this provider has no webhook")]
     NoWebhook,
+    /// The webhook takes only a password, and the request has none. Amazon SNS begins each notification like that.
+    #[error("the password is missing")]
+    NoPassword,
     /// No verification method accepted the request.
     #[error("{0}")]
     Unauthenticated(String),
@@ -149,6 +152,12 @@ impl ProviderAccount {
         webhook: &ProviderWebhook<'_>,
         now: Timestamp,
     ) -> Result<WebhookTrust, VerificationError> {
+        if methods == [VerificationMethod::Password]
+            && self.value(PASSWORD).is_some()
+            && webhook.passwords().next().is_none()
+        {
+            return Err(VerificationError::NoPassword);
+        }
         let mut reasons = Vec::new();
         for method in methods {
             let secret = method
@@ -189,9 +198,12 @@ impl ProviderAccount {
 impl ProviderWebhook<'_> {
     /// Whether the request has this password, in its `Authorization` header or its query.
     pub fn has_password(&self, secret: &str) -> bool {
-        // A proxy may add an `Authorization` header of its own.
-        let given = [self.password.map(str::to_owned), self.parameter("password")];
-        given.iter().flatten().any(|given| timing_safe_eq(given, secret))
+        self.passwords().any(|given| timing_safe_eq(&given, secret))
+    }
+
+    /// Returns up to two, because a proxy may add an `Authorization` header of its own.
+    fn passwords(&self) -> impl Iterator<Item = String> {
+        self.password.map(str::to_owned).into_iter().chain(self.parameter("password"))
     }
 
     /// Parses the body as JSON or as a form, and falls back to the query parameters.

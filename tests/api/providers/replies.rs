@@ -126,3 +126,13 @@ async fn an_automatic_reply_is_marked_and_answers_no_message() {
     assert_eq!(fixture.replies("ada").await[0]["automatic"], true);
     assert!(fixture.newest("ada").await.reply_time.is_none());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_request_of_sns_without_a_password_is_not_counted_as_refused() {
+    let accounts = [FakeAccount::start("ses").await];
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    assert_eq!(fixture.visit(1, "/providers/ses", &["--json", "{}"]).await.status, 401);
+    assert_eq!(fixture.visit(1, "/providers/ses", &["--json", "{}", "--user", "baton:wrong"]).await.status, 401);
+    fixture.wait_for_metric("baton_provider_webhook_items_total{provider=\"ses\",result=\"refused\"} 1").await;
+    fixture.wait_for_metric("baton_access_refusals_total{reason=\"signature\"} 1").await;
+}

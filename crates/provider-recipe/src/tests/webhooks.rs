@@ -162,3 +162,18 @@ fn callback_url_can_report_only_on_its_own_message() {
         Err(VerificationError::Unauthenticated(refused.to_owned()))
     );
 }
+
+#[test]
+fn a_missing_password_differs_from_a_wrong_one() {
+    for (verify, password, is_missing) in
+        [("password", None, true), ("password", Some("wrong"), false), ("[twilio, password]", None, false)]
+    {
+        let recipe =
+            format!("{HEAD}{RESPONSE_RULES}request: {{post: 'https://a.example'}}\noutcomes: {{verify: {verify}}}");
+        let signed = SignedRequest { url: URL, headers: &[].into(), body: b"{}" };
+        let webhook = ProviderWebhook { signed, reference: None, password };
+        let account = account(&recipe, &[("token", "12345"), ("webhook_password", "open")]);
+        let error = account.parse_webhook(&webhook, Timestamp::UNIX_EPOCH).unwrap_err();
+        assert_eq!(error == VerificationError::NoPassword, is_missing, "{verify}: {error}");
+    }
+}
