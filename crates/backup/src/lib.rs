@@ -10,6 +10,7 @@
 
 mod address;
 pub mod archive;
+mod container_credentials;
 mod directory;
 mod encryption;
 mod error;

@@ -14,6 +14,7 @@ use object_store::path::Path;
 use object_store::{Certificate, ClientOptions, ObjectStore, RetryConfig};
 use tokio::time::timeout;
 
+use super::container_credentials::ContainerCredentials;
 use super::profile::AwsProfile;
 use super::store_error::to_backup_error;
 use crate::{BackupError, BackupErrorKind};
@@ -98,6 +99,15 @@ impl S3Config {
         }
         if !has_credentials(&builder) {
             builder = with_profile_credentials(builder, profile)?;
+        }
+        // `object_store` handles the other variables of a container, and gives them the same precedence as AWS does.
+        if let Some(url) = variable("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+            && !has_credentials(&builder)
+            && !has(&builder, AmazonS3ConfigKey::ContainerCredentialsRelativeUri)
+            && !has(&builder, AmazonS3ConfigKey::ContainerAuthorizationTokenFile)
+        {
+            let token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN").cloned();
+            builder = builder.with_credentials(Arc::new(ContainerCredentials::new(url.clone(), token)));
         }
         let is_off = variable("AWS_EC2_METADATA_DISABLED").is_some_and(|off| off.eq_ignore_ascii_case("true"));
         if is_off && !has_credentials(&builder) && !has_container(&builder) {
@@ -250,6 +260,42 @@ mod tests {
             ("AWS_EC2_METADATA_DISABLED", "true"),
         ];
         check(&nowhere, "no S3 credentials were found", "`AWS_PROFILE`");
+    }
+
+    #[tokio::test]
+    async fn a_container_gets_its_credentials_with_the_token_of_the_environment() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let origin = format!("http://{}/", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            loop {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                let mut request = Vec::new();
+                while !request.ends_with(b"\r\n\r\n") {
+                    assert!(stream.read_buf(&mut request).await.unwrap() > 0);
+                }
+                let is_known = String::from_utf8_lossy(&request).contains("authorization: Basic known\r\n");
+                let status = if is_known { 200 } else { 401 };
+                let body = r#"{"AccessKeyId": "container", "SecretAccessKey": "s", "Token": "t"}"#;
+                let response = format!("HTTP/1.1 {status} -\r\nconnection: close\r\n\r\n{body}");
+                stream.write_all(response.as_bytes()).await.unwrap();
+            }
+        });
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        for (token, expected) in [("Basic known", "container"), ("Basic wrong", "`AWS_CONTAINER_AUTHORIZATION_TOKEN`")]
+        {
+            let variables = [
+                ("AWS_SHARED_CREDENTIALS_FILE", "/nowhere"),
+                ("AWS_CONFIG_FILE", "/nowhere"),
+                // If the container's variables were ignored, the test would otherwise ask the real machine.
+                ("AWS_EC2_METADATA_SERVICE_ENDPOINT", &origin),
+                ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &origin),
+                ("AWS_CONTAINER_AUTHORIZATION_TOKEN", token),
+            ];
+            let bucket = test_builder(None, &variables).unwrap().with_bucket_name("shop").build().unwrap();
+            let credential = bucket.credentials().get_credential().await;
+            let found = credential.map_or_else(|error| error.to_string(), |credential| credential.key_id.clone());
+            assert!(found.contains(expected) && !found.contains(token), "{found}");
+        }
     }
 
     #[tokio::test]

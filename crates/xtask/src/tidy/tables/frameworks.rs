@@ -38,7 +38,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["rdkafka"],                                              &["baton-brokers"]),
     // providers uses it for AWS signatures.
     row(&["object_store"],                                         &["baton-providers", "baton-backup"]),
-    // backup uses reqwest only through object_store, which leaves the choice of TLS to its dependents.
+    // backup uses reqwest for a container's credentials, and to choose the TLS of object_store.
     row(&["reqwest"],                                              &["baton-providers", "baton-backup", "baton-console"]),
     row(&["openidconnect"],                                        &["baton-console"]),
     row(&["cel", "regex"],                                         &["baton-rules"]),
