@@ -1,8 +1,10 @@
 //! Tests delivery to Debian's Exim, configured to greylist, close idle connections, respond slowly and reject one
 //! recipient. Each email arrives once, or its message has the reason why not.
 
+mod dovecot;
 mod invoice;
 pub(crate) mod mailbox;
+pub(crate) mod oauth;
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;

@@ -79,6 +79,7 @@ const CASES: &[Case] = &[
         Box::pin(mail_server::each_email_arrives_once_or_fails_with_a_reason())
     }),
     ("late_bounces_and_replies_are_read_from_a_mailbox", || Box::pin(mail_server::mailbox::it_is_read())),
+    ("dovecot_accepts_the_oauth_login_after_a_token_expires", || Box::pin(mail_server::oauth::it_is_accepted())),
     ("page_cache_is_dropped_after_a_disk_failure", || {
         Box::pin(page_cache::page_cache_is_dropped_after_a_disk_failure())
     }),

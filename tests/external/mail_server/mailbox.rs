@@ -1,14 +1,12 @@
 //! Exim bounces a newsletter after it has accepted it, and Baton reads the bounces and the replies from Dovecot. Both
 //! servers have a certificate of a private CA.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use baton_local_cluster::{LocalCluster, LocalClusterConfig, ReservedPort};
 use baton_model::identity::SUBSCRIBER_PREFIX;
-use baton_net::CertificateAuthority;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 use tests::binary::baton;
@@ -17,7 +15,7 @@ use tests::waiting::now;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
-use super::{EximServer, read};
+use super::{EximServer, dovecot, read};
 use crate::Skipped;
 use crate::harness::{eventually, identify, track};
 
@@ -165,7 +163,7 @@ impl MailServers {
         if !Path::new("/usr/lib/dovecot/imap").exists() {
             return Err(Skipped("there is no Dovecot here: apt-get install dovecot-imapd".to_owned()));
         }
-        let certificates = issue_certificates();
+        let certificates = dovecot::issue_certificates();
         let place = certificates.path().display().to_string();
         let exim =
             EximServer::with_config(&format!("CERTIFICATES = {place}\n{}", include_str!("exim-bounces.conf"))).await?;
@@ -176,10 +174,7 @@ impl MailServers {
             .replace("CERTIFICATES", &place);
         let path = exim.directory.path().join("dovecot.conf");
         std::fs::write(&path, config).unwrap();
-        // Dovecot stops its other processes only on SIGTERM, which the shell sends when its input ends.
-        let run = ["-c", "/usr/sbin/dovecot -F -c \"$0\" & read line; kill $!"];
-        let dovecot = Command::new("sh").args(run).arg(path).stdin(Stdio::piped()).spawn().unwrap();
-        eventually("Dovecot serves", async || tokio::net::TcpStream::connect(imap.address()).await.ok()).await;
+        let dovecot = dovecot::start(&path, imap.address()).await;
         Ok(Self { exim, certificates, imap, _dovecot: dovecot })
     }
 
@@ -254,22 +249,4 @@ impl MailServers {
     fn message_ids(&self, reader: &str) -> Vec<String> {
         self.emails(reader).lines().filter_map(|line| line.strip_prefix("Message-ID:")).map(str::to_owned).collect()
     }
-}
-
-/// Writes `ca.pem`, `server.pem` and `server.key`, which the servers' own users must be able to read.
-fn issue_certificates() -> tempfile::TempDir {
-    let lifetime = SignedDuration::from_hours(24);
-    let authority = CertificateAuthority::create(now(), lifetime).unwrap();
-    let server =
-        CertificateAuthority::from_key(&authority.key).unwrap().issue(&["127.0.0.1".to_owned()], now(), lifetime);
-    let server = server.unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    for (name, text) in
-        [("ca.pem", authority.certificate), ("server.pem", server.certificate), ("server.key", server.key)]
-    {
-        std::fs::write(directory.path().join(name), text).unwrap();
-        std::fs::set_permissions(directory.path().join(name), PermissionsExt::from_mode(0o644)).unwrap();
-    }
-    std::fs::set_permissions(directory.path(), PermissionsExt::from_mode(0o755)).unwrap();
-    directory
 }
