@@ -152,7 +152,8 @@ impl MessageService {
                 detail: String::new(),
             })
         };
-        report.origin.recipients.iter().filter_map(statement).collect()
+        // A phone number would be listed as an email address, where it stops nothing.
+        report.origin.recipients.iter().filter(|written| written.contains('@')).filter_map(statement).collect()
     }
 
     /// Searches the customer's events for an address that has since changed, of which the send keeps only a hash.
