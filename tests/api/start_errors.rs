@@ -43,6 +43,15 @@ async fn locked_data_directory_is_named() {
     assert!(output.contains("its own `storage.dir`") && !output.contains("permissions"), "{output}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_does_not_return_to_an_older_format() {
+    let mut node = NodeProcess::start().await;
+    node.stop().await;
+    let older = [("BATON__CLUSTER__FORMAT_MAX", "10".to_owned())];
+    let output = start_error(node.sink().parent().unwrap(), "exec \"$0\" serve --config node.toml", &older);
+    assert!(output.contains("this node supports only formats up to 10"), "{output}");
+}
+
 #[test]
 fn a_limit_on_files_that_is_too_low_comes_with_the_number_to_set() {
     let directory = tempfile::tempdir().unwrap();

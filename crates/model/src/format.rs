@@ -17,7 +17,18 @@ impl DataFormat {
     /// The release that introduced [`Self::OLDEST`]. A rolling upgrade starts from it.
     pub const OLDEST_RELEASE: &str = "0.4.0";
     /// The newest format that this release can read.
-    pub const NEWEST: Self = Self(10);
+    pub const NEWEST: Self = Self(11);
+
+    /// Transactional and service messages are retried after an unknown outcome, whatever their provider.
+    pub const RETRIES_BY_CATEGORY: Self = Self(11);
+    /// An enrolment without a place waits for one.
+    pub const QUEUED_ENROLMENTS: Self = Self(11);
+    /// A kill switch needs no end.
+    pub const LASTING_KILL_SWITCHES: Self = Self(11);
+    /// Statistics count recent outcomes by provider, and Baton stops a journey's messages by them.
+    pub const DELIVERY_REVIEW: Self = Self(11);
+    /// A bounce can stop only marketing.
+    pub const SUSPECTED_BOUNCES: Self = Self(11);
 }
 
 impl fmt::Display for DataFormat {
