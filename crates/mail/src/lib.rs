@@ -19,7 +19,7 @@ mod wording;
 
 pub use diagnosis::is_dead_address;
 pub use html::html_to_text;
-pub use reply::{EmailReply, has_automatic_headers, marks_automatic};
+pub use reply::{EmailReply, has_automatic_headers};
 pub use report::{EmailReport, RecipientOutcome, RecipientStatus};
 
 use mime::MimePart;

@@ -72,7 +72,7 @@ pub fn has_automatic_headers<'h>(headers: impl IntoIterator<Item = (&'h str, &'h
 /// `Precedence: list` does not, because mailing lists add it to emails that people wrote.
 ///
 /// One header cannot show that an email was only redirected. Use [`has_automatic_headers`] to judge an email.
-pub fn marks_automatic(name: &str, value: &str) -> bool {
+fn marks_automatic(name: &str, value: &str) -> bool {
     let word = keyword(value);
     match name.to_ascii_lowercase().as_str() {
         "auto-submitted" | "x-autoreply" | "x-autorespond" | "x-autoresponder" => !matches!(&*word, "no" | "false"),

@@ -1,12 +1,12 @@
 //! Reads the headers of a received email, in the forms in which providers pass them on.
 
-use baton_mail::marks_automatic;
+use baton_mail::has_automatic_headers;
 use baton_model::value::Value;
 
 /// Whether the value of `automatic` marks a reply as automatic. It is a boolean, or headers: those of RFC 3834 count,
 /// and the older ones that autoresponders still use.
 pub(crate) fn is_automatic(value: &Value) -> bool {
-    *value == Value::Bool(true) || headers(value).iter().any(|(name, text)| marks_automatic(name, text))
+    *value == Value::Bool(true) || has_automatic_headers(headers(value).iter().map(|(name, text)| (&**name, &**text)))
 }
 
 /// The value of the first header with that name.
