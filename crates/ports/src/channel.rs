@@ -51,6 +51,11 @@ pub trait Provider: Send + Sync {
         true
     }
 
+    /// Returns how many attempts the provider can make at once now, if it has learned a limit.
+    fn concurrency_limit(&self) -> Option<u32> {
+        None
+    }
+
     /// Returns the default sender mailbox of an email provider.
     fn sender(&self) -> Option<String> {
         None

@@ -54,6 +54,10 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(5);
 /// How many connections one attempt may find closed. The second is a new one, unless the relay refuses that.
 const CONNECTIONS_PER_ATTEMPT_MAX: usize = 5;
 
+/// How long an attempt waits for a free connection. It has passed the last check of opt-outs already, and no request
+/// may begin more than a second after one. So the message then goes back to the outbox.
+const CONNECTION_WAIT_MAX: Duration = Duration::from_millis(200);
+
 /// The longest local part of a `return_path`. With `+` and a short reference, it has the 64 bytes that SMTP allows.
 pub const RETURN_PATH_USER_MAX: usize = 63 - reference::SHORT_DIGITS;
 
@@ -169,14 +173,6 @@ impl SmtpProvider {
         let short = self.references.as_ref().and_then(|references| references.short_reference(delivery.send_id));
         let signed = short.and_then(|it| Address::new(reference::return_path(plain.user(), &it), plain.domain()).ok());
         Some(signed.unwrap_or_else(|| plain.clone()))
-    }
-
-    /// Returns how long an attempt may wait for a free connection.
-    fn connection_wait(&self, delivery: &DeliveryAttempt) -> Duration {
-        delivery.deadline.map_or(self.command_timeout, |deadline| {
-            let left = Duration::try_from(deadline.duration_since(delivery.attempted_at));
-            left.unwrap_or_default().min(self.command_timeout)
-        })
     }
 
     async fn attempt(&self, transaction: Transaction<'_>) -> ProviderOutcome {
@@ -311,6 +307,10 @@ impl Provider for SmtpProvider {
         &self.name
     }
 
+    fn concurrency_limit(&self) -> Option<u32> {
+        self.connections.limit()
+    }
+
     fn sender(&self) -> Option<String> {
         Some(self.from.to_string())
     }
@@ -333,7 +333,7 @@ impl Provider for SmtpProvider {
                         message: &text,
                         waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
                         began_at: delivery.attempted_at,
-                        waits_until: Instant::now() + self.connection_wait(&delivery),
+                        waits_until: Instant::now() + CONNECTION_WAIT_MAX,
                     })
                     .await
                 }

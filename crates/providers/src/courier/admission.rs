@@ -229,9 +229,11 @@ impl ProviderSlot {
         };
         let mut gates = self.courier.gates();
         let now = self.courier.clock.machine_now();
-        gates.gate_mut(index).record(pass, &outcome, now);
+        let gate = gates.gate_mut(index);
+        gate.learned_limit = provider.concurrency_limit();
+        gate.record(pass, &outcome, now);
         if is_refusal {
-            gates.gate_mut(index).count_refusal(outcome.reason(), now);
+            gate.count_refusal(outcome.reason(), now);
         }
         AttemptReport { provider: Some(provider.name().to_owned()), outcome }
     }

@@ -56,6 +56,8 @@ pub struct ProviderGate {
     requests: TokenBucket,
     in_flight: u32,
     in_flight_max: u32,
+    /// A lower limit that the provider has learned.
+    pub learned_limit: Option<u32>,
     /// The attempts in flight that are not rendered yet. The gate adds them, and their slots remove them.
     pub starting: StartWindow,
 }
@@ -71,6 +73,7 @@ impl ProviderGate {
             requests: TokenBucket::new(config.rate),
             in_flight: 0,
             in_flight_max: config.in_flight_max.max(1),
+            learned_limit: None,
             starting: StartWindow::default(),
         }
     }
@@ -91,7 +94,8 @@ impl ProviderGate {
 
     /// Admits an attempt into the slot of one that has finished its request but not left yet.
     pub fn enter_as_successor(&mut self, now: MachineTime) -> Option<BreakerPass> {
-        if self.is_circuit_open() { None } else { self.admit(now).ok() }
+        let is_over_limit = self.learned_limit.is_some_and(|limit| self.in_flight > limit);
+        if self.is_circuit_open() || is_over_limit { None } else { self.admit(now).ok() }
     }
 
     fn admit(&mut self, now: MachineTime) -> Result<BreakerPass, GateBlocker> {
@@ -169,12 +173,12 @@ impl ProviderGate {
 
     /// Returns the number of slots.
     pub fn in_flight_max(&self) -> u32 {
-        self.in_flight_max
+        self.in_flight_max.min(self.learned_limit.unwrap_or(u32::MAX))
     }
 
     /// Whether every slot is taken.
     pub fn is_busy(&self) -> bool {
-        self.in_flight >= self.in_flight_max
+        self.in_flight >= self.in_flight_max()
     }
 
     /// Returns the failure streak while the breaker is open or probing.

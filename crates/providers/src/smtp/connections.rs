@@ -1,8 +1,9 @@
 //! A pool of connections to one SMTP relay, which finds out how many the relay allows.
 //!
-//! If the relay refuses a connection while others are open, their number becomes the limit, and attempts queue for
-//! them. Only a refusal of the pool's sole connection is an outcome. While attempts queue, the pool probes with one
-//! more connection after each [`PROBE_PAUSE`], and at once after a probe has succeeded.
+//! If the relay refuses a connection while others are open, their number becomes the limit. Attempts that were
+//! already admitted queue for them, and the provider's gate admits no more than the limit. Only a refusal of the pool's
+//! sole connection is an outcome. The pool probes with one more connection after each [`PROBE_PAUSE`], and at once
+//! after a probe has succeeded.
 //!
 //! lettre's own pool hides the phase in which a transaction failed, which determines whether the outcome is *retry* or
 //! *unknown*.
@@ -78,6 +79,12 @@ impl SmtpConnectionPool {
             changed: Notify::new(),
             expiry_task: Once::new(),
         }
+    }
+
+    /// Returns how many attempts can have a connection, including a probe if one is due. `None` if none was refused.
+    pub(super) fn limit(&self) -> Option<u32> {
+        let state = self.state();
+        state.limit.checked_add(usize::from(Instant::now() >= state.probe_at))?.try_into().ok()
     }
 
     /// Returns an idle or a new connection, and waits for one until `deadline`. A new one takes the place of `closed`,

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 
-use baton_ports::channel::{DeliveryAttempt, Provider};
+use baton_ports::channel::Provider;
 use futures::future::{join_all, try_join_all};
 use tokio::io::BufReader;
 use tokio::net::TcpListener;
@@ -72,11 +72,14 @@ async fn refused_attempts_use_the_open_connections() {
     for refusal in [TOO_MANY, &["554 too many sessions"], &[""], &["220 hi", "421 4.7.0 try again later"]] {
         let relay = LimitedRelay::start(3, refusal).await;
         let outcomes = relay.send_in_each_slot().await;
-        assert!(outcomes.iter().all(|outcome| outcome.name() == "accepted"), "{refusal:?}: {outcomes:?}");
-        assert_eq!(relay.provider.connections.state().limit, 3);
+        let is_no_failure = |outcome: &ProviderOutcome| outcome.name() == "accepted" || *outcome == all_busy();
+        assert!(outcomes.iter().all(is_no_failure), "{refusal:?}: {outcomes:?}");
+        relay.probe_in(Duration::ZERO);
+        assert_eq!(relay.provider.concurrency_limit(), Some(4), "one more attempt probes");
         relay.probe_in(LONG);
+        assert_eq!(relay.provider.concurrency_limit(), Some(3));
         relay.refusals.store(0, SeqCst);
-        assert!(relay.send_in_each_slot().await.iter().all(|outcome| outcome.name() == "accepted"));
+        assert!(relay.send_in_each_slot().await.iter().all(is_no_failure));
         assert_eq!(relay.refusals.load(SeqCst), 0, "the pool knows the limit");
     }
 }
@@ -105,11 +108,10 @@ async fn one_probe_finds_that_the_limit_has_stayed_or_risen() {
 }
 
 #[tokio::test]
-async fn a_wait_ends_at_the_deadline_and_is_no_failure() {
+async fn a_wait_for_a_connection_is_short_and_is_no_failure() {
     let relay = LimitedRelay::start(1, TOO_MANY).await;
     let busy = relay.take(LONG).await.unwrap();
     let email = testing::email(1, 1);
-    let email = DeliveryAttempt { deadline: Some(email.attempted_at + Duration::from_millis(10)), ..email };
     assert_eq!(relay.provider.deliver(email.clone()).await, all_busy());
     assert_eq!(relay.refusals.load(SeqCst), 1, "it has not waited for a probe");
     relay.provider.connections.put_back(busy);
