@@ -228,6 +228,9 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
                 customer.as_object_mut().unwrap().remove(field);
             }
         }
+        for enrolment in customer.get_mut("enrolments").and_then(Value::as_array_mut).into_iter().flatten() {
+            assert_eq!(enrolment.as_object_mut().unwrap().remove("queued"), Some(false.into()));
+        }
         assert_eq!(customer, known["get"], "{id}");
         let mut timeline = ask(&["customer", "timeline", id]).await;
         // The node applies its retention to customers whose timers an earlier release has armed for later.

@@ -16,8 +16,8 @@ use std::sync::Arc;
 
 use actix::{Addr, Message};
 use baton_customer::{
-    CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DeliveryPermit, IngestVerdict,
-    PermitResponse, RenderInputs,
+    CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DeliveryPermit, FullQueuePolicy,
+    IngestVerdict, PermitResponse, RenderInputs,
 };
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
@@ -54,6 +54,9 @@ pub(crate) struct ActiveCustomer {
     in_flight: Cell<usize>,
     /// How many of the commands in flight are not decided yet.
     undecided: Cell<usize>,
+    /// How many of those were admitted before an event got `retry`. Those that may be refused get it too, for their
+    /// order.
+    behind_refusal: Cell<usize>,
     /// The running actor, and the number of commands that it has yet to decide.
     mailbox: RefCell<Option<(Addr<CustomerActor>, usize)>>,
     state: RefCell<State>,
@@ -86,11 +89,25 @@ pub(crate) struct DecideCommand {
     /// Identifies the command within the shard.
     pub(crate) number: CommandNumber,
     pub(crate) command: CustomerCommand,
-    /// The time as of which to decide, if the customer is working through stored events. `None` means now.
-    pub(crate) at: Option<Timestamp>,
+    pub(crate) terms: DecisionTerms,
     /// Whether the customer has no other command in flight, so that all their earlier decisions are in storage.
     pub(crate) is_only_in_flight: bool,
     pub(crate) trace: Trace,
+}
+
+/// How a command is to be decided.
+#[derive(Clone, Copy)]
+pub(crate) struct DecisionTerms {
+    /// The time as of which to decide, if the customer is working through stored events. `None` means now.
+    pub(crate) at: Option<Timestamp>,
+    pub(crate) when_full: FullQueuePolicy,
+}
+
+impl DecisionTerms {
+    /// The terms of a command that nobody would send again.
+    pub(crate) fn as_of(at: Option<Timestamp>) -> Self {
+        Self { at, when_full: FullQueuePolicy::Keep }
+    }
 }
 
 impl Drop for BusyGuard {
@@ -114,6 +131,7 @@ impl ActiveCustomer {
             memory,
             in_flight: Cell::new(0),
             undecided: Cell::new(0),
+            behind_refusal: Cell::new(0),
             mailbox: RefCell::default(),
             state,
         })
@@ -155,7 +173,10 @@ impl ActiveCustomer {
             self.return_undecided(number, UndecidedCause::NotDecided);
             None
         });
-        self.undecided.update(|count| count - usize::from(wait.is_none()));
+        if wait.is_none() {
+            self.undecided.update(|count| count - 1);
+            self.behind_refusal.update(|count| count.saturating_sub(1));
+        }
         wait
     }
 
@@ -165,12 +186,17 @@ impl ActiveCustomer {
         {
             return Some(Rc::clone(self).finish_loading(loaded).map(|()| decide).boxed_local());
         }
-        let DecideCommand { number, command, at, is_only_in_flight, trace } = decide;
+        let DecideCommand { number, command, terms, is_only_in_flight, trace } = decide;
         let State::Ready(customer) = state else {
             // The customer has faulted. The shard reloads them once they have no command in flight.
             self.return_undecided(number, UndecidedCause::NotDecided);
             return None;
         };
+        let may_refuse = terms.when_full == FullQueuePolicy::Refuse;
+        if may_refuse && self.behind_refusal.get() > 0 {
+            self.context.enqueue(PendingDecision::without_writes(number, self.id.clone(), CommandResponse::Later));
+            return None;
+        }
         if is_only_in_flight {
             customer.evict_older_events();
         }
@@ -183,8 +209,8 @@ impl ActiveCustomer {
         let mut span = trace.child(span_name(&command));
         span.set("baton.shard", self.context.shard);
         let resume_with =
-            move |command| move |()| DecideCommand { number, command, at, is_only_in_flight: false, trace };
-        match Self::decide(&self.context, customer, command.clone(), at) {
+            move |command| move |()| DecideCommand { number, command, terms, is_only_in_flight: false, trace };
+        match Self::decide(&self.context, customer, command.clone(), terms) {
             Ok((decision, _)) if decision.response == CommandResponse::EventsNeeded => {
                 return Some(
                     Rc::clone(self).read_events(customer.events_on_disk()).map(resume_with(command)).boxed_local(),
@@ -195,13 +221,16 @@ impl ActiveCustomer {
                 return Some(tokio::task::yield_now().map(resume_with(command)).boxed_local());
             }
             Ok((decision, mut rows)) => {
+                if may_refuse && decision.response == CommandResponse::Later {
+                    self.behind_refusal.set(self.undecided.get());
+                }
                 if !customer.is_erased() {
                     rows.writes.extend(provider_ids::row_for_command(&self.context, &self.id, &command));
                 }
                 merges::follow_up(&self.context, &self.id, &command, &decision, &mut rows.writes);
                 let settles = if let CustomerCommand::Settle { send, .. } = command { Some(send) } else { None };
                 let mut decided = self.pending_decision(number, decision, rows, settles);
-                if at.is_none() {
+                if terms.at.is_none() {
                     self.permit_ahead(state, &mut decided);
                 }
                 decided.commit = span.trace().child("commit");
@@ -260,14 +289,14 @@ impl ActiveCustomer {
         context: &ShardContext,
         customer: &mut Customer,
         command: CustomerCommand,
-        at: Option<Timestamp>,
+        terms: DecisionTerms,
     ) -> Result<(Decision, DecisionRows), String> {
         let started = context.machine_now();
         let decide = || {
-            context.with_environment(at, |environment| {
+            context.with_environment(terms.at, |environment| {
                 let before = customer.stats_baseline();
                 let baseline = context.writes_feed.get().then(|| customer.feed_baseline());
-                let decision = customer.apply_in_slices(command, environment);
+                let decision = customer.apply_in_slices(command, environment, terms.when_full);
                 let mut rows = DecisionRows::new(customer, &decision);
                 rows.writes.extend(render_input_writes(context, customer.id(), &decision, environment));
 
@@ -325,7 +354,7 @@ impl ActiveCustomer {
                 &self.context,
                 customer,
                 CustomerCommand::Permit { send, epoch: self.context.epoch },
-                None,
+                DecisionTerms::as_of(None),
             ) {
                 // The shard requests this permit again with an ordinary command, which can wait.
                 Ok((decision, _))

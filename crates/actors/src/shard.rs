@@ -63,6 +63,7 @@ use jiff::Timestamp;
 use tokio::sync::{oneshot, watch};
 
 use crate::config::ActorsConfig;
+use crate::customer::DecisionTerms;
 use crate::handle::ShardStatus;
 use crate::ports::{ShardLimit, ShardPorts};
 use crate::standby::WarmStandby;
@@ -254,6 +255,19 @@ impl ShardActor {
         reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
+        self.send_command_on(context, id, command, DecisionTerms::as_of(at), reply, ctx);
+    }
+
+    /// Sends a command to be decided on these terms. It ignores backlogs.
+    fn send_command_on(
+        &mut self,
+        context: &Rc<ShardContext>,
+        id: &CustomerId,
+        command: CustomerCommand,
+        terms: DecisionTerms,
+        reply: ReplyFn,
+        ctx: &mut Context<Self>,
+    ) {
         if self.erasures.is_pending(id) && !matches!(command, CustomerCommand::Erase(_)) {
             return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         }
@@ -264,7 +278,7 @@ impl ShardActor {
             return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         };
         let number = self.in_flight.begin(reply, Some(busy));
-        self.customers.run(customer, number, command, at);
+        self.customers.run(customer, number, command, terms);
     }
 
     /// Calls the reply of a command in flight. Every such command ends here, once.

@@ -21,6 +21,15 @@ pub struct ModelChoice {
     pub confidence: u32,
 }
 
+/// What happens to an event whose enrolment must wait for a place, if too many others already wait.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FullQueuePolicy {
+    /// The event changes nothing, and gets [`CommandResponse::Later`](crate::CommandResponse::Later).
+    Refuse,
+    /// The event is accepted, because it is urgent or its sender cannot hold one customer back.
+    Keep,
+}
+
 /// One input of one customer. Timers that are due at its instant fire before it, in the same decision.
 #[derive(Debug, Clone, PartialEq)]
 pub enum CustomerCommand {

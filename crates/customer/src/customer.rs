@@ -30,6 +30,7 @@ use baton_rules::{RuleState, StoredRuleState};
 use jiff::Timestamp;
 
 use self::erasure::ErasureState;
+use crate::FullQueuePolicy;
 use crate::event_log::EventLog;
 use crate::phases::finish::{FinishOutput, finish};
 use crate::phases::pass::changed_facts::ChangedFacts;
@@ -198,16 +199,27 @@ impl Customer {
     /// Decides one command, atomically. It cannot fail: a refusal is part of the decision. A decision that changes no
     /// section has changed nothing.
     pub fn apply(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>) -> Decision {
-        self.decide(command, environment, false)
+        self.decide(command, environment, false, FullQueuePolicy::Keep)
     }
 
     /// Like [`Customer::apply`], but limits the work per call, and may therefore return
     /// [`CommandResponse::Unfinished`].
-    pub fn apply_in_slices(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>) -> Decision {
-        self.decide(command, environment, true)
+    pub fn apply_in_slices(
+        &mut self,
+        command: CustomerCommand,
+        environment: &DecisionEnvironment<'_>,
+        when_full: FullQueuePolicy,
+    ) -> Decision {
+        self.decide(command, environment, true, when_full)
     }
 
-    fn decide(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>, is_sliced: bool) -> Decision {
+    fn decide(
+        &mut self,
+        command: CustomerCommand,
+        environment: &DecisionEnvironment<'_>,
+        is_sliced: bool,
+        when_full: FullQueuePolicy,
+    ) -> Decision {
         if matches!(command, CustomerCommand::Load) {
             return empty_decision(environment.at, CommandResponse::Done, 0);
         }
@@ -231,8 +243,12 @@ impl Customer {
         if is_sliced {
             turn.log.rules.limit_to_slice();
         }
-        let decided =
-            commands::run(&mut turn, command, retained).and_then(|response| Ok((response, finish(&mut turn)?)));
+        let decided = commands::run(&mut turn, command, retained).and_then(|response| {
+            if when_full == FullQueuePolicy::Refuse && turn.output.has_overfilled_queue {
+                return Err(AbortReason::Respond(CommandResponse::Later));
+            }
+            Ok((response, finish(&mut turn)?))
+        });
         let decided = if turn.log.rules.is_unfinished() { Err(AbortReason::Unfinished) } else { decided };
         let decided = if turn.log.take_missed() { Err(AbortReason::EventsNeeded) } else { decided };
         match decided {

@@ -46,7 +46,7 @@ mod warnings;
 
 pub use baton_governance::{AttemptId, AttemptOutcome, EnrolmentData, OutboxChange, ProviderReply, was_attempted};
 pub use baton_rules::{EventFields, EventTrack, StoredRuleState, TrackedEvent};
-pub use command::{CustomerCommand, ModelChoice};
+pub use command::{CustomerCommand, FullQueuePolicy, ModelChoice};
 pub use customer::Customer;
 pub use customer::empty_sections::EmptySections;
 pub use customer::erasure::opt_outs_in;

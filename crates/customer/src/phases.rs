@@ -21,6 +21,7 @@ pub(crate) mod missed_events;
 pub(crate) mod participants;
 pub(crate) mod pass;
 pub(crate) mod patterns;
+pub(crate) mod places;
 pub(crate) mod retention;
 mod revenue;
 pub(crate) mod rounds;

@@ -28,6 +28,7 @@ use baton_rules::Expression;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::phases::exits::{EnrolmentExit, complete, exit};
+use crate::phases::places;
 use crate::phases::transitions::{Transition, depart};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
@@ -76,6 +77,9 @@ pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
     let Some((_, step)) = journey.find(&position.step) else {
         return mark_faulted(turn, id, "the step does not exist in the enrolment's version");
     };
+    if places::must_wait_to_send(turn, enrolment) {
+        return wait(turn, id, WaitState::Queued, None);
+    }
     let step_visit = StepVisit { id, journey: &journey, step, position: &position };
     let failures = turn.budget.failures();
     let outcome = match &step.kind {

@@ -88,6 +88,8 @@ pub(crate) struct Turn<'a> {
 pub(crate) struct TurnOutput {
     /// Whether provisional customers with the same address must learn of this decision.
     pub links_subscribers: bool,
+    /// Whether an entry has found the queue of enrolments full.
+    pub has_overfilled_queue: bool,
     pub rows: Vec<HistoryRow>,
     pub records: Vec<baton_model::decision::DecisionRecord>,
     pub memberships: Vec<SegmentMemberChange>,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_learning::engagement::EngagementFit;
 use baton_model::capabilities::Capabilities;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, EnrolmentId, Epoch};
 use baton_model::profile::{Profile, SendingPause};
 use baton_model::send::OutboundMessage;
@@ -64,7 +65,8 @@ pub struct PolicyContext<'a> {
     pub erased: bool,
     /// The cluster's id, from which send ids are derived.
     pub cluster: ClusterId,
-
+    /// The data format that all nodes can read.
+    pub format: DataFormat,
     /// The shard's current period under one leader.
     pub epoch: Epoch,
     /// The time of the decision, on the cluster's logical clock, which tests can advance.

@@ -57,11 +57,8 @@ pub enum Cooldown {
 }
 
 impl SendLedger {
-    /// The maximum number of pending sends of one customer. A further message is refused with the reason
-    /// `pending_sends`.
-    ///
-    /// Only sends of the new message's category and of more urgent ones count, so deferred marketing messages never
-    /// block a transactional one.
+    /// The number of pending sends at which a customer gets no resend and no reply of an agent. The messages of
+    /// journeys need [a place](crate::has_place) instead.
     pub const PENDING_MAX: usize = 100;
 
     /// The maximum number of final sends kept for one customer, which bounds how much a decision writes.

@@ -62,6 +62,6 @@ pub use policy::{
     AppliesTo, AwaitedSegment, Charter, CheckDocument, Policies, Policy, PolicyDocument, PolicyTrial, entry_refusal,
 };
 pub use provenance::{EventTrust, Provenance};
-pub use reserve::fits_reserve;
+pub use reserve::has_place;
 pub use send_decision::{OutboxChange, SendDecision};
 pub use visit::{VisitStatus, visit_status};

@@ -22,7 +22,8 @@ pub trait EventIngester: Send + Sync {
     }
 }
 
-/// How to treat the events of a *parked* customer, whose decisions are suspended after repeated failures.
+/// How to treat the events of a *parked* customer, whose decisions are suspended after repeated failures. It also
+/// decides whether an event gets [`RetryReason::CustomerBusy`] while too many enrolments wait for a place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParkedEventPolicy {
     /// The sender must retry them, and gets [`RetryReason::CustomerParked`].
@@ -107,7 +108,7 @@ pub struct DecisionPosition {
 pub enum RetryReason {
     /// The shard has no active leader, or is changing leaders.
     NoLeader,
-    /// The customer's command queue is full.
+    /// The customer's queue of commands, or of enrolments that wait for a place, is full.
     CustomerBusy,
     /// The shard's command queue is full.
     ShardBusy,

@@ -185,6 +185,8 @@ pub enum CounterKind {
     Stuck,
     /// Waiting enrolments that need a person's decision.
     Asking,
+    /// Waiting enrolments that have no place yet.
+    Queued,
     /// Messages that are currently deferred for this reason.
     HeldNow(String),
     /// Messages that wait for a provider.

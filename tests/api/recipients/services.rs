@@ -1,11 +1,13 @@
 //! An accepted event has its effect, or its sender gets a warning.
 
 use baton_wire::pb::v1 as pb;
+use baton_wire::pb::v1::event_result::Result as Outcome;
+use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 use tests::waiting::now;
 
-use super::fixture::{RecipientFixture, event, traits};
+use super::fixture::{RecipientFixture, consent, event, traits};
 
 const WAITING: &str = "---
 {kind: Journey, id: task, category: service, entry: {event: Assigned, key: event.properties.id},
@@ -70,22 +72,35 @@ async fn every_receipt_is_sent_and_nothing_blocks_a_login_code() {
     shop.operator.apply(notice).await;
     shop.join("dan").await;
     assert_eq!(shop.ingest(many("dan", "Closed", 2, 0)).await, ["not_started"], "the first notice is pending");
-    assert_eq!(shop.ingest(many("ada", "Assigned", 102, 0)).await, ["not_started"; 2]);
-    assert_eq!(shop.ingest(many("ada", "receipt-email", 51, 0)).await, ["not_started"], "half of the reserve stays");
-    assert_eq!(shop.ingest(many("ben", "receipt-email", 101, 0)).await, ["not_started"]);
-    for text_bytes in [30_000, 900, 0] {
-        let events = (0..36).map(|id| json!({"id": text_bytes + id, "text": "x".repeat(text_bytes)}));
-        let warnings = shop.ingest(events.map(|it| event("cleo", "Assigned", &it)).collect::<Vec<_>>()).await;
-        assert!(!warnings.is_empty(), "the customer's state is full");
+    for (customer, name, count) in
+        [("ada", "Assigned", 102), ("ada", "receipt-email", 51), ("ben", "receipt-email", 160)]
+    {
+        assert_eq!(shop.ingest(many(customer, name, count, 0)).await, [""; 0]);
     }
+    let health = shop.operator.run("cluster health").await;
+    assert!(health.contains("journey receipt-email has 10 enrolments waiting for a place"), "{health}");
+    assert_eq!(shop.ingest(many("cleo", "Assigned", 30, 30_000)).await, [""; 0]);
     for customer in ["ada", "ben", "cleo"] {
         shop.code(customer, &format!("code-{customer}"), &format!("{customer}@example.org")).await;
     }
     shop.operator.run("cluster kill-switch --everything --off").await;
-    for (customer, receipts) in [("ada", 50), ("ben", 100), ("cleo", 0)] {
+    for (customer, receipts) in [("ada", 51), ("ben", 160), ("cleo", 0)] {
         assert_eq!(shop.received(customer, customer).await.len(), receipts);
         assert_eq!(shop.received_so_far(&format!("code-{customer}")).len(), 1);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_passes_the_events_that_a_full_queue_refuses() {
+    let shop = RecipientFixture::start(WAITING).await;
+    shop.join("ada").await;
+    shop.ingest(many("ada", "Assigned", 25, 30_000)).await;
+    let sale = |id| event("ada", "Assigned", &json!({"id": id, "text": "x".repeat(30_000)}));
+    let events = (100..115).map(sale).chain([event("ada", "Seen", &json!({})), consent("ada", "denied")]).collect();
+    let request = pb::IngestRequest { events, ..Default::default() };
+    let response = EventServiceClient::new(shop.operator.channel().await).ingest(request).await.unwrap().into_inner();
+    let results: Vec<_> = response.results.into_iter().filter_map(|result| result.result).collect();
+    assert!(matches!(results[..], [.., Outcome::Retry(_), Outcome::Retry(_), Outcome::Accepted(_)]), "{results:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

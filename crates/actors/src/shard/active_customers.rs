@@ -17,11 +17,10 @@ use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
 use baton_telemetry::trace::Trace;
-use jiff::Timestamp;
 use tokio::sync::oneshot;
 
 use crate::config::ActorsConfig;
-use crate::customer::{ActiveCustomer, DecideCommand};
+use crate::customer::{ActiveCustomer, DecideCommand, DecisionTerms};
 use crate::memory::{CustomerFootprint, CustomerMemory, MemoryShare};
 use crate::shard::context::ShardContext;
 use crate::shard::in_flight::CommandNumber;
@@ -138,10 +137,10 @@ impl ActiveCustomers {
         customer: Rc<ActiveCustomer>,
         number: CommandNumber,
         command: CustomerCommand,
-        at: Option<Timestamp>,
+        terms: DecisionTerms,
     ) {
         let is_only_in_flight = customer.in_flight() == 1;
-        self.queue.push(customer, DecideCommand { number, command, at, is_only_in_flight, trace: Trace::current() });
+        self.queue.push(customer, DecideCommand { number, command, terms, is_only_in_flight, trace: Trace::current() });
     }
 
     /// Marks the customer's state as unusable. They are reloaded once they have no command in flight.

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{Context, Handler, Message};
-use baton_customer::{CommandResponse, CustomerCommand, EventRejection, IngestVerdict};
+use baton_customer::{CommandResponse, CustomerCommand, EventRejection, FullQueuePolicy, IngestVerdict};
 use baton_model::event::Event;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
@@ -21,6 +21,7 @@ use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_telemetry::trace::Trace;
 use tokio::sync::oneshot;
 
+use crate::customer::DecisionTerms;
 use crate::ports::ShardLimit;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
@@ -240,8 +241,12 @@ impl ShardActor {
                 Some(reason) => reply(self, ctx, CommandOutcome::Retry(reason)),
                 None => {
                     let reply = if stores { store_if_parked(context, &customer, &event, reply) } else { reply };
+                    // An opt-out must wait neither for the message that confirms it, nor for an earlier event.
+                    let may_refuse = !stores && !baton_customer::is_statement(&event);
+                    let when_full = if may_refuse { FullQueuePolicy::Refuse } else { FullQueuePolicy::Keep };
                     let command = CustomerCommand::Ingest(Box::new(event));
-                    trace.clone().sync_scope(|| self.send_command(context, &customer, command, reply, ctx));
+                    let terms = DecisionTerms { at: None, when_full };
+                    trace.clone().sync_scope(|| self.send_command_on(context, &customer, command, terms, reply, ctx));
                 }
             }
         }

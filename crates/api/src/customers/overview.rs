@@ -116,7 +116,7 @@ fn enrolment(enrolment: &Enrolment) -> pb::Enrolment {
         WaitState::Conditions { deadline, .. }
         | WaitState::Sends { deadline }
         | WaitState::Approval { deadline, .. } => *deadline,
-        WaitState::Arriving | WaitState::Finishing { .. } | WaitState::Faulted { .. } => None,
+        WaitState::Arriving | WaitState::Queued | WaitState::Finishing { .. } | WaitState::Faulted { .. } => None,
     };
     pb::Enrolment {
         id: enrolment.id.to_string(),
@@ -129,5 +129,6 @@ fn enrolment(enrolment: &Enrolment) -> pb::Enrolment {
         visit: position.visit.0,
         step_time: Some(instant::to_pb(position.entered_at)),
         deadline: deadline.map(instant::to_pb),
+        queued: position.waiting == WaitState::Queued,
     }
 }

@@ -286,6 +286,7 @@ fn filters(page: &PageUrl, journey: &pb::Journey) -> Markup {
 fn headline_stats(view: &JourneyView<'_>, experiments: &[pb::Experiment]) -> Markup {
     let all = view.step_stats("");
     let stuck = view.total(|row| row.stuck);
+    let queued = view.total(|row| row.queued);
     let unknown = view.total(|row| row.unknown);
     let reached = format!(
         "reached the goal{}",
@@ -299,6 +300,7 @@ fn headline_stats(view: &JourneyView<'_>, experiments: &[pb::Experiment]) -> Mar
         (all.goals > 0 || !view.journey.goal.is_empty()).then(|| (number(all.goals), reached.as_str())),
         (all.goal_value != 0.0).then(|| (decimal(all.goal_value, 2), "goal value")),
         experiments::headline(experiments),
+        (queued > 0).then(|| (number(queued), "waiting for a place")),
         (stuck > 0).then(|| (number(stuck), "stuck")),
     ];
     headline_row(&stats.into_iter().flatten().collect::<Vec<_>>())

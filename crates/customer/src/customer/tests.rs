@@ -13,6 +13,7 @@ mod failed_timers;
 mod late_updates;
 mod merging;
 mod order;
+mod places;
 mod resend_and_replay;
 mod retention;
 mod revenue;
@@ -185,7 +186,7 @@ fn properties<const COUNT: usize>(fields: [(&str, Value); COUNT]) -> EncodedFiel
 }
 
 /// Ingests `Wrote` events with `bytes` of text until the customer is too large for another enrolment, and asserts that
-/// every event is accepted. Returns the number of new enrolments.
+/// every event is accepted. Returns the number of new enrolments. The journey must be one that does not queue them.
 fn enrol_until_full(fixture: &mut Fixture, bytes: usize) -> usize {
     for count in 0.. {
         let mut letter = event(&format!("{bytes}-{count}"), EventKind::Track, "Wrote");
@@ -206,6 +207,7 @@ fn enrol_until_full(fixture: &mut Fixture, bytes: usize) -> usize {
 fn the_customer_size_limit_blocks_entries_but_not_timers_or_sends() {
     let mut fixture = Fixture::new();
     fixture.library.insert(Arc::new(publish(LETTERS, 2)));
+    fixture.settings.format = baton_model::format::DataFormat::OLDEST;
     let letters: usize = [30_000, 1_000, 0].into_iter().map(|bytes| enrol_until_full(&mut fixture, bytes)).sum();
     fixture.now += SignedDuration::from_hours(25);
     let decision = fixture.apply(CustomerCommand::Wake);

@@ -54,7 +54,9 @@ pub(super) fn enrolment_timers(enrolment: &Enrolment) -> impl Iterator<Item = (T
         WaitState::Until { deadline } | WaitState::Retry { deadline } => (Some(*deadline), None),
         WaitState::Conditions { deadline, grace_until, flip, .. } => (grace_until.or(*deadline), *flip),
         WaitState::Sends { deadline } | WaitState::Approval { deadline, .. } => (*deadline, None),
-        WaitState::Arriving | WaitState::Finishing { .. } | WaitState::Faulted { .. } => (None, None),
+        WaitState::Arriving | WaitState::Queued | WaitState::Finishing { .. } | WaitState::Faulted { .. } => {
+            (None, None)
+        }
     };
     let timers = [
         (TimerKey::Step(id), deadline.map(|deadline| saturating_add(deadline, AFTER_DEADLINE))),

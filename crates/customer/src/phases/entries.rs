@@ -25,12 +25,13 @@ use baton_model::text_id::CorrelationKey;
 use super::exits::{EnrolmentExit, exit};
 use super::participants::{self, ExperimentEntry};
 use super::transitions::arrive;
-use super::{digest_items, experiments, pass, patterns};
+use super::{digest_items, experiments, pass, patterns, places};
 use crate::catch_up;
 use crate::commands::ingest;
-use crate::steps::emit;
+use crate::steps::{self, emit};
 use crate::stimulus::SegmentChange;
 use crate::turn::Turn;
+use crate::turn::record::check;
 use crate::{Enrolment, Enrolments, LastRun, StepPosition, WaitState, provenance};
 pub(crate) use explain::{event_independent_refusal, explain_entry};
 use refusal::AdmittedEntry;
@@ -209,8 +210,11 @@ fn enter(
         digest_items::withdraw(turn, journey, admitted.key.as_ref());
     }
     let live = admitted.live.and_then(|_| turn.state.enrolments.live.values().find(is_same_person)).map(|live| live.id);
-    if live.is_none() && admitted.live.is_some() && !refusal::has_free_place(turn, journey) {
-        refuse(turn, journey, Reason::new(ReasonCode::LiveEnrolments, ""), checks);
+    if live.is_none()
+        && admitted.live.is_some()
+        && let Err(reason) = places::check_entry(turn, journey, event)
+    {
+        refuse(turn, journey, reason, checks);
         return None;
     }
     if let Some(live) =
@@ -267,9 +271,11 @@ fn begin(
     journey: &Journey,
     event: &Arc<StoredEvent>,
     admitted: AdmittedEntry,
-    checks: Vec<CheckRecord>,
+    mut checks: Vec<CheckRecord>,
 ) -> EnrolmentId {
     let at = turn.at;
+    let is_queued = places::must_queue(turn, journey, event);
+    checks.extend(is_queued.then(|| check("place", false, "the enrolment waits until the customer has a free place")));
     let run = count_run(turn, journey, admitted.key.as_ref());
     let id = EnrolmentId::derive(turn.id, &journey.id, admitted.key.as_ref(), run);
     let failure = catch_up::failure_before_entry(event, admitted.key.as_ref(), turn.environment.settings);
@@ -305,6 +311,9 @@ fn begin(
     turn.changed_facts.journeys.insert(journey.id.clone());
     turn.record(DecisionOutcome::Entered(enrolled), checks, None);
     arrive(turn, id, journey, first.id.clone(), at);
+    if is_queued {
+        steps::wait(turn, id, WaitState::Queued, None);
+    }
     id
 }
 

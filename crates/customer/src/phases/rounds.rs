@@ -6,7 +6,7 @@ use baton_model::ids::EnrolmentId;
 use baton_model::send::{OutboundMessage, SendState};
 
 use super::enrolments::in_priority_order;
-use super::{experiments, transitions, upcoming};
+use super::{experiments, places, transitions, upcoming};
 use crate::WaitState;
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::steps;
@@ -29,13 +29,19 @@ pub(crate) fn run(turn: &mut Turn<'_>, changed_facts: &ChangedFacts) {
     }
 }
 
-/// Runs every runnable enrolment to its next wait. Returns whether any ran.
+/// Runs every runnable enrolment to its next wait, and then the queued ones that have a place. Returns whether any ran.
 fn run_steps(turn: &mut Turn<'_>) -> bool {
     let mut ran = false;
     for id in in_priority_order(turn) {
         while is_runnable(turn, id) {
             steps::run(turn, id);
             ran = true;
+        }
+    }
+    while let Some(id) = places::start_next(turn) {
+        ran = true;
+        while is_runnable(turn, id) {
+            steps::run(turn, id);
         }
     }
     ran

@@ -86,7 +86,7 @@ fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, changed_fact
 fn may_affect(turn: &Turn<'_>, enrolment: &Enrolment, stimulus: &Stimulus, changed_facts: &ChangedFacts) -> bool {
     let is_due = || stimulus.is_timer(TimerKey::Step(enrolment.id));
     match &enrolment.position.waiting {
-        WaitState::Arriving | WaitState::Finishing { .. } | WaitState::Faulted { .. } => false,
+        WaitState::Arriving | WaitState::Queued | WaitState::Finishing { .. } | WaitState::Faulted { .. } => false,
         WaitState::Until { deadline } => {
             is_due()
                 || (*deadline > turn.due

@@ -25,6 +25,12 @@ fn missing(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<&'static str> {
     }
     match &enrolment.position.waiting {
         WaitState::Arriving => (!paused).then_some("it is ready to run, but is not running"),
+        WaitState::Queued => {
+            let is_blocked = turn.state.ledger.pending().len() > 0
+                || turn.state.enrolments.live.values().any(|live| !live.is_queued());
+            (!is_blocked && !turn.state.enrolments.has_stale_rules)
+                .then_some("it is waiting for a place, but all are free")
+        }
         WaitState::Until { .. }
         | WaitState::Retry { .. }
         | WaitState::Conditions { deadline: Some(_), .. }

@@ -92,9 +92,6 @@ pub struct OpenGoal {
 }
 
 impl Enrolments {
-    /// The most live enrolments of a customer; a further entry is refused as `live_enrolments`, unless it
-    /// [fits the reserve](baton_governance::fits_reserve).
-    pub const LIVE_MAX: usize = 100;
     /// The most (journey, key) pairs whose runs are counted. Above it the pair with the oldest entry that has no live
     /// enrolment is forgotten: `reentry` no longer knows of it.
     pub const RUNS_MAX: usize = 2_000;

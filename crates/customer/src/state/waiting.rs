@@ -10,6 +10,8 @@ use jiff::Timestamp;
 pub enum WaitState {
     /// The step is ready to run, in the current decision or when the enrolment's pause ends.
     Arriving,
+    /// The step is ready to run, but the customer has too many running enrolments or pending messages.
+    Queued,
     /// A `delay`, `time_window`, `digest` or `throttle` step waits until an instant.
     Until {
         /// The deadline. Its timer fires one millisecond later.

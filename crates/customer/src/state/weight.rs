@@ -4,9 +4,10 @@
 //! event itself is accepted, and timers, outcomes and withdrawals are never refused.
 
 use baton_governance::EnrolmentData;
+use baton_journey::journey::Journey;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
-use baton_model::text_id::JourneyId;
+use baton_model::send::Category;
 use baton_model::value::EncodedFields;
 
 use super::CustomerState;
@@ -34,27 +35,22 @@ impl CustomerState {
         SECTIONS_WEIGHT_MAX.saturating_sub(self.weight())
     }
 
-    /// Whether an enrolment with this entry event fits, optionally replacing the enrolment `instead_of`. The
-    /// journey in `reserved_for` may use the reserve, as long as it leaves as many bytes free as it holds.
-    pub fn has_room_for(
-        &self,
-        event: &StoredEvent,
-        instead_of: Option<EnrolmentId>,
-        reserved_for: Option<&JourneyId>,
-    ) -> bool {
+    /// Whether an enrolment with this entry event fits, optionally replacing the enrolment `instead_of`. A
+    /// transactional journey may use the reserve, as long as it leaves as many bytes free as it holds.
+    pub fn has_room_for(&self, event: &StoredEvent, instead_of: Option<EnrolmentId>, journey: &Journey) -> bool {
         let replaced = instead_of.and_then(|id| self.enrolments.live.get(&id)).map_or(0, enrolment_weight);
-        let needed = ENROLMENT_WEIGHT + event_weight(event);
-        let fits_reserve = |journey: &JourneyId| {
-            let own = self.enrolments.live.values().filter(|enrolment| enrolment.journey == *journey);
+        let needed = entry_weight(event);
+        let fits_reserve = || {
+            let own = self.enrolments.live.values().filter(|live| live.journey == journey.id && !live.is_queued());
             self.weight() + needed + own.map(enrolment_weight).sum::<usize>() <= SECTIONS_WEIGHT_MAX + RESERVED_WEIGHT
         };
-        needed <= self.remaining_bytes() + replaced || reserved_for.is_some_and(fits_reserve)
+        needed <= self.remaining_bytes() + replaced || (journey.category == Category::Transactional && fits_reserve())
     }
 
-    /// The bytes of all sections but the history.
+    /// The bytes of all sections but the history. Queued enrolments have [their own bound](crate::phases::places).
     fn weight(&self) -> usize {
         let enrolments = &self.enrolments;
-        let live: usize = enrolments.live.values().map(enrolment_weight).sum();
+        let live: usize = enrolments.live.values().filter(|live| !live.is_queued()).map(enrolment_weight).sum();
         let facts = enrolments.runs.len()
             + enrolments.exposures.len()
             + enrolments.open_goals.len()
@@ -68,12 +64,13 @@ impl CustomerState {
     }
 }
 
-fn enrolment_weight(enrolment: &Enrolment) -> usize {
+pub(crate) fn enrolment_weight(enrolment: &Enrolment) -> usize {
     let context = enrolment.context.as_ref().map_or(0, EncodedFields::weight);
     let visits = enrolment.visits.len() * FACT_WEIGHT;
-    ENROLMENT_WEIGHT + event_weight(&enrolment.event) + context + visits
+    entry_weight(&enrolment.event) + context + visits
 }
 
-fn event_weight(event: &StoredEvent) -> usize {
-    event.properties.weight() + event.context.weight()
+/// The weight of a new enrolment with this entry event.
+pub(crate) fn entry_weight(event: &StoredEvent) -> usize {
+    ENROLMENT_WEIGHT + event.properties.weight() + event.context.weight()
 }

@@ -57,7 +57,7 @@ impl Turn<'_> {
             cluster_zone: &settings.fallback_zone,
             erased: false,
             cluster: settings.lineage.unwrap_or(self.environment.cluster),
-
+            format: settings.format,
             epoch: self.environment.epoch,
             at: self.at,
         };

@@ -20,9 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::decision::{CheckRecord, DecisionOutcome, EnrolmentRef};
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, OutboundMessage, SendState};
+use baton_model::text_id::JourneyId;
 use baton_model::text_id::PolicyId;
 use baton_rules::DecisionBudget;
 
@@ -63,7 +65,7 @@ pub fn decide(
         queue: SendQueue::new(context.cluster),
         original_states: BTreeMap::new(),
         any_displaced: false,
-        new_categories: Vec::new(),
+        new_sends: Vec::new(),
         decisions: Vec::new(),
         triggered_trials: BTreeSet::new(),
     };
@@ -93,8 +95,8 @@ struct DecisionRound<'r, 'w> {
     original_states: BTreeMap<SendId, SendState>,
     /// Whether a send was displaced since the sends that wait for a gap were last queued.
     any_displaced: bool,
-    /// The categories of the sends that this round's intents made.
-    new_categories: Vec<Category>,
+    /// The category and journey of each send that this round's intents made.
+    new_sends: Vec<(Category, JourneyId)>,
     decisions: Vec<SendDecision>,
     triggered_trials: BTreeSet<PolicyId>,
 }
@@ -135,7 +137,7 @@ impl DecisionRound<'_, '_> {
             self.ledger.sibling_sends(send).all(|other| other.is_final() || send.id < other.id)
         };
         let pending = self.ledger.pending().filter(is_first).map(|send| send.kind.category);
-        let waiting = pending.chain(self.new_categories.iter().copied()).filter(counts).count();
+        let waiting = pending.chain(self.new_sends.iter().map(|(category, _)| *category)).filter(counts).count();
         let channels = match message.strategy {
             ChannelStrategy::All => message.channels.iter().collect(),
             ChannelStrategy::FirstReachable | ChannelStrategy::Preferred | ChannelStrategy::Affinity => {
@@ -145,13 +147,18 @@ impl DecisionRound<'_, '_> {
                 first.or(message.channels.first()).into_iter().collect::<Vec<_>>()
             }
         };
-        let is_reserved = || {
-            let own = self.ledger.pending().filter(is_first).filter(|send| send.kind.journey == intent.journey).count();
-            message.category == Category::Transactional
-                && crate::fits_reserve(SendLedger::PENDING_MAX, waiting + channels.len().saturating_sub(1), own)
+        let format = self.context.format;
+        let has_place = || {
+            let pending = self.ledger.pending().filter(is_first).map(|send| &send.kind.journey);
+            let new =
+                self.new_sends.iter().map(|(_, journey)| journey).filter(|_| format >= DataFormat::QUEUED_ENROLMENTS);
+            let own = pending.chain(new).filter(|journey| **journey == intent.journey).count();
+            crate::has_place(message.category, waiting + channels.len().saturating_sub(1), own, format)
         };
-        if waiting + channels.len() > SendLedger::PENDING_MAX && !is_reserved() {
-            let detail = format!("{waiting} of at most {} messages are pending", SendLedger::PENDING_MAX);
+        // The step of a more urgent message has waited until there was a place.
+        let has_waited = message.category != Category::Marketing && format >= DataFormat::QUEUED_ENROLMENTS;
+        if !has_waited && !has_place() {
+            let detail = format!("{waiting} messages are pending");
             self.record_no_send(intent, Reason::new(ReasonCode::PendingSends, detail), Vec::new());
             return;
         }
@@ -159,7 +166,7 @@ impl DecisionRound<'_, '_> {
             let reason = Reason::new(ReasonCode::Internal, "not decided yet");
             let send = alternate::new_send(intent, channel, &message, reason, self.context);
             self.queue.push(send, Some(&message));
-            self.new_categories.push(message.category);
+            self.new_sends.push((message.category, intent.journey.clone()));
         }
     }
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use baton_model::capabilities::Capabilities;
 use baton_model::event::EventKind;
+use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_model::ids::{ClusterId, DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
 use baton_model::profile::{Consent, Device, Profile, SendingPause, StatedFact, Subscription, SupportTicket};
@@ -54,6 +55,7 @@ pub(crate) struct Fixture {
     zone_assumed: bool,
     erased: bool,
     epoch: Epoch,
+    format: DataFormat,
     pub at: Timestamp,
     pub ledger: Arc<SendLedger>,
 }
@@ -91,6 +93,7 @@ impl Default for Fixture {
             zone_assumed: false,
             erased: false,
             epoch: Epoch(1),
+            format: DataFormat::NEWEST,
             at: Timestamp::UNIX_EPOCH,
             ledger: Arc::default(),
         }
@@ -225,7 +228,7 @@ impl Fixture {
             zone_assumed: self.zone_assumed,
             erased: self.erased,
             cluster: ClusterId(7),
-
+            format: self.format,
             epoch: self.epoch,
             at: self.at,
         };
@@ -239,6 +242,7 @@ impl Fixture {
         match (verb, words) {
             ("request", journeys) => intents = journeys.iter().map(|text| intent(text)).collect(),
             ("wake", []) => (),
+            ("format", [number]) => self.format = DataFormat(number.parse().unwrap()),
             ("unkeyed", [channel, after @ ..]) => {
                 let after =
                     after.first().map_or(jiff::SignedDuration::ZERO, |after| after.parse().unwrap()).unsigned_abs();

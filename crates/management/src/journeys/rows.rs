@@ -69,6 +69,7 @@ pub(super) fn to_pb(
             CounterKind::Waiting => row.waiting = all.count,
             CounterKind::Stuck => row.stuck = all.count,
             CounterKind::Asking => row.asking = all.count,
+            CounterKind::Queued => row.queued = all.count,
             CounterKind::HeldNow(reason) => row.held_now.push(named(reason)),
             CounterKind::Underway => row.underway = all.count,
             CounterKind::Dead => row.dead = all.count,
@@ -169,7 +170,7 @@ pub(crate) fn add(row: &mut pb::Figures, more: pb::Figures) {
         };
     }
     add!(
-        entered goals goal_value waiting stuck asking decided sent delivered opened clicked replied bounced complained
+        entered goals goal_value waiting stuck asking queued decided sent delivered opened clicked replied bounced complained
         undelivered unsubscribed underway dead unknown sending_cost step_cost missing_values unknown_currencies
         opened_by_people opened_by_machines;
         refused left exited held not_sent still_not_sent held_now links held_by

@@ -273,4 +273,5 @@ layout_enum!(WaitState {
     6 => Faulted { dead_letter },
     7 => Finishing { reason, goal },
     8 => Approval { who, shown, deadline },
+    9 => Queued,
 });

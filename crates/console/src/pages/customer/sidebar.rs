@@ -98,6 +98,7 @@ fn journeys(
                 p { b { (explain_link(id, "Journey", &one.journey, documents)) } " " code.soft { bdi { (one.key) } } }
                 p.soft {
                     "At step " bdi { (one.step) }
+                    @if one.queued { ", waiting for a place" }
                     @if one.deadline.is_some() {
                         " until " (clock.full(one.deadline))
                     } @else {

@@ -23,6 +23,7 @@ pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::
         ("outcome unknown", row.unknown),
         ("waiting now", row.waiting),
         ("waiting for approval", row.asking),
+        ("waiting for a place", row.queued),
         ("stuck", row.stuck),
         ("waiting for a provider", row.underway),
         ("failed deliveries", row.dead),

@@ -94,6 +94,7 @@ pub(super) fn text(customer: &pb::Customer, traits: &Value) -> String {
             .deadline
             .map(|deadline| format!(", continues at {}", format_time(Some(deadline))))
             .unwrap_or_default();
+        let next = if enrolment.queued { ", waiting for a place" } else { &next };
         let value = format!("at {} since {}{next}", enrolment.step, format_time(enrolment.step_time));
         facts.push(["journey".to_owned(), enrolment.journey.clone(), value]);
     }

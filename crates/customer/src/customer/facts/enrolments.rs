@@ -198,11 +198,12 @@ pub(super) fn count_gauges(
     }
 }
 
-/// Returns the version, the step, and the extra gauge of an enrolment that is faulted or awaits approval.
+/// Returns the version, the step, and the extra gauge of an enrolment that is faulted, queued or awaits approval.
 fn gauge_key(live: &Enrolment) -> (DefinitionsVersion, &StepId, Option<CounterKind>) {
     let extra_gauge = match live.position.waiting {
         WaitState::Faulted { .. } => Some(CounterKind::Stuck),
         WaitState::Approval { .. } => Some(CounterKind::Asking),
+        WaitState::Queued => Some(CounterKind::Queued),
         _ => None,
     };
     (live.version, &live.position.step, extra_gauge)

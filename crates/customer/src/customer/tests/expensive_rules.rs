@@ -62,7 +62,7 @@ impl Fixture {
         let mut slices = (1..1_000).map(|slice| {
             // The actor may request the delivery plan of a message between slices, which must not prevent progress.
             self.customer.plan(SendId(1), &environment);
-            (self.customer.apply_in_slices(command.clone(), &environment), slice)
+            (self.customer.apply_in_slices(command.clone(), &environment, crate::FullQueuePolicy::Keep), slice)
         });
         slices.find(|(decision, _)| decision.response != CommandResponse::Unfinished).unwrap()
     }

@@ -1,6 +1,6 @@
 //! The checks that can refuse a customer's entry into a journey.
 
-use baton_governance::{entry_refusal, fits_reserve};
+use baton_governance::entry_refusal;
 use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, ReentryPolicy};
 use baton_model::conversation::is_automatic;
 use baton_model::decision::CheckRecord;
@@ -8,14 +8,13 @@ use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::Category;
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::phases::{digest_items, event_order, exits, patterns};
+use crate::phases::{digest_items, event_order, exits, patterns, places};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
-use crate::{Enrolment, Enrolments, WaitState};
+use crate::{Enrolment, WaitState};
 
 /// In debug builds, a decision panics when it tries to enter a journey with this id. Tests use it to make decisions
 /// fail.
@@ -97,8 +96,7 @@ pub(super) fn admit(
     }
     check_reentry(turn, journey, key.as_ref())?;
     check_concurrency(turn, journey)?;
-    check_enrolment_limits(turn, journey, live)?;
-    check_state_size(turn, journey, event, live)?;
+    check_limits(turn, journey, event, live)?;
     let exit_flip = exits::check_at_entry(turn, journey, view).map_err(|ending| {
         checks.extend(ending.checks);
         ending.reason
@@ -111,8 +109,8 @@ pub(super) fn admit(
 }
 
 /// The newest event restarts a journey without waits in two cases, in which it would otherwise be lost. One that only
-/// changes data is live only while a pause keeps it from beginning. One with messages has already decided them, so an
-/// update would come too late.
+/// changes data is live only while a pause or a queue keeps it from beginning. One with messages has already decided
+/// them, so an update would come too late.
 fn on_duplicate_key(turn: &Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> OnDuplicateKey {
     let stated = journey.reentry.on_duplicate_key;
     let Some(live) = live.and_then(|id| turn.enrolment(id)) else { return stated };
@@ -122,7 +120,8 @@ fn on_duplicate_key(turn: &Turn<'_>, journey: &Journey, live: Option<EnrolmentId
     let is_replaced = if journey.has_message_step() {
         stated == OnDuplicateKey::Update
     } else {
-        journey.reentry.is_default && live.position.waiting == WaitState::Arriving && turn.is_paused(live)
+        journey.reentry.is_default
+            && (live.is_queued() || (live.position.waiting == WaitState::Arriving && turn.is_paused(live)))
     };
     if is_replaced { OnDuplicateKey::Restart } else { stated }
 }
@@ -187,8 +186,7 @@ pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
 /// Why an enrolment of a merged customer cannot run beside the live ones.
 pub(crate) fn capacity_refusal(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Option<Reason> {
     let journey = turn.journey_of(enrolment)?;
-    let fits = check_concurrency(turn, &journey).and_then(|()| check_enrolment_limits(turn, &journey, None));
-    fits.and_then(|()| check_state_size(turn, &journey, &enrolment.event, None)).err()
+    check_concurrency(turn, &journey).and_then(|()| check_limits(turn, &journey, &enrolment.event, None)).err()
 }
 
 pub(super) fn find_live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
@@ -237,21 +235,27 @@ fn check_state_size(
     event: &StoredEvent,
     live: Option<EnrolmentId>,
 ) -> Result<(), Reason> {
-    if turn.state.has_room_for(event, live, may_use_reserve(journey).then_some(&journey.id)) {
+    if turn.state.has_room_for(event, live, journey) {
         return Ok(());
     }
     Err(Reason::new(ReasonCode::CustomerTooLarge, "storing the entry event would exceed the customer's size limit"))
 }
 
-/// Checks the limits on live enrolments. A restart always passes, because it replaces one.
-fn check_enrolment_limits(turn: &mut Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> Result<(), Reason> {
-    if live.is_some() {
-        return Ok(());
+/// Checks the limits on the number and size of live enrolments. A restart replaces one, so only its size counts.
+fn check_limits(
+    turn: &mut Turn<'_>,
+    journey: &Journey,
+    event: &StoredEvent,
+    live: Option<EnrolmentId>,
+) -> Result<(), Reason> {
+    if live.is_none() {
+        places::check_entry(turn, journey, event)?;
+        check_max_concurrent(turn, journey)?;
     }
-    if !has_free_place(turn, journey) {
-        let detail = format!("the customer already has {} live enrolments", turn.state.enrolments.live.len());
-        return Err(Reason::new(ReasonCode::LiveEnrolments, detail));
-    }
+    if places::may_queue(turn, journey) { Ok(()) } else { check_state_size(turn, journey, event, live) }
+}
+
+fn check_max_concurrent(turn: &Turn<'_>, journey: &Journey) -> Result<(), Reason> {
     let Some(max) = journey.reentry.max_concurrent else {
         return Ok(());
     };
@@ -259,17 +263,6 @@ fn check_enrolment_limits(turn: &mut Turn<'_>, journey: &Journey, live: Option<E
         return Err(Reason::new(ReasonCode::MaxConcurrent, format!("the limit of {max} per customer is reached")));
     }
     Ok(())
-}
-
-/// Whether the customer's limit on live enrolments allows one more in this journey.
-pub(super) fn has_free_place(turn: &Turn<'_>, journey: &Journey) -> bool {
-    let total = turn.state.enrolments.live.len();
-    total < Enrolments::LIVE_MAX
-        || (may_use_reserve(journey) && fits_reserve(Enrolments::LIVE_MAX, total, count_live(turn, journey)))
-}
-
-fn may_use_reserve(journey: &Journey) -> bool {
-    journey.category == Category::Transactional
 }
 
 fn count_live(turn: &Turn<'_>, journey: &Journey) -> usize {
