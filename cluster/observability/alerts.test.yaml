@@ -256,13 +256,10 @@ tests:
       - {series: 'baton_stall_seconds{instance="a", stage="messages"}', values: "0+60x5"}
       - {series: 'baton_stall_seconds{instance="a", stage="events"}', values: "0.5x5"}
       - {series: 'baton_timers_frozen_seconds{instance="a"}', values: "3600-60x5"}
-      - {series: 'baton_kill_switch_remaining_seconds{instance="a", scope="everything"}', values: "3700-60x5"}
-      - {series: 'baton_kill_switch_remaining_seconds{instance="a", scope="channel sms"}', values: "14400-60x5"}
     promql_expr_test:
-      - expr: count by (alertname, stage, scope) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, stage) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="BatonNodeImpaired"}', value: 1}
           - {labels: '{alertname="BatonWorkStalled", stage="messages"}', value: 1}
           - {labels: '{alertname="BatonTimersFrozen"}', value: 1}
-          - {labels: '{alertname="BatonKillSwitchExpires", scope="everything"}', value: 1}

@@ -158,12 +158,6 @@ groups:
         annotations:
           summary: "The cluster sends no messages, because it is waiting for its restore or its release"
           read: "docs/operations/backup.md#restore-a-cluster"
-      - alert: BatonKillSwitchExpires
-        expr: max by (job, cluster, scope) (baton_kill_switch_remaining_seconds) <= 3600
-        labels: {severity: warning}
-        annotations:
-          summary: "The kill switch for {{ $labels.scope }} expires in {{ $value | humanizeDuration }}, and its messages are then sent"
-          read: "docs/operations/messages.md#pause-sending-with-a-kill-switch"
       - alert: BatonCallsFail
         expr: >
           sum by (job, cluster) (rate(baton_calls_total{code=~"unavailable|internal|unknown|deadline_exceeded|data_loss"}[5m]))
@@ -240,7 +234,7 @@ groups:
         expr: max by (job, cluster, channel) (baton_channel_paused) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Channel {{ $labels.channel }}, or a journey on it, is paused because of bounces or complaints: run `baton cluster kill-switch` for details"
+          summary: "Channel {{ $labels.channel }}, or a journey on it, is paused because of bounces, complaints or undelivered messages: run `baton cluster kill-switch` for details"
           read: "docs/operations/troubleshooting.md#a-channel-is-paused"
       - alert: BatonRuleFails
         expr: max by (job, cluster, document) (baton_rule_failing) > 0

@@ -4,6 +4,7 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
+use tests::caller::TestCaller;
 use tonic::Code;
 
 use crate::harness::{NodeProcess, TestSinks, accepted, apply, eventually, track};
@@ -85,6 +86,37 @@ async fn paused_journey_resumes_when_its_switch_is_turned_off() {
     assert_eq!(set_kill_switch(&node, journey("wrong"), 0).await.unwrap(), []);
     eventually("the paused messages are sent", async || (sent() >= 3 * CUSTOMERS).then_some(())).await;
     assert_eq!(sent(), 3 * CUSTOMERS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_switch_without_a_duration_holds_until_it_is_turned_off() {
+    let sinks = TestSinks::start().await;
+    let node =
+        NodeProcess::start_with(&format!("{}\n[clock]\ntest_start = '2026-01-05T09:00:00Z'", sinks.sections("app")))
+            .await;
+    apply(&node, DOCUMENTS).await;
+    let run = async |command: &str| {
+        String::from_utf8(node.command(&command.split(' ').collect::<Vec<_>>()).await.stdout).unwrap()
+    };
+    run("cluster kill-switch --journey wrong --reason price --by ada").await;
+    run("cluster kill-switch --channel app --reason move --by ada").await;
+    let timed = TestCaller::new(node.endpoint().to_owned());
+    let refusal = timed.try_run("cluster kill-switch --channel app --reason test --for 1h --by ben").await.unwrap_err();
+    assert!(refusal.contains("paused by ada until it is resumed"), "{refusal}");
+    accepted(node.connection(), vec![track("ana", "asked", "Asked", &json!({}))]).await;
+    let to = Some(baton_wire::instant::to_pb("2026-02-20T12:00:00Z".parse().unwrap()));
+    let request = admin::AdvanceClockRequest { to, settle: false, by: "ada".to_owned() };
+    node.connection().cluster().advance_clock(request).await.unwrap();
+    assert!(run("cluster health").await.contains("journey wrong is paused by ada until it is resumed: price"));
+    assert_eq!(sinks.webhook.receipts().sends(), 0);
+    for (scope, sent) in [("--channel app", 1), ("--journey wrong", 3)] {
+        run(&format!("cluster kill-switch {scope} --off --by ada")).await;
+        eventually(scope, async || (sinks.webhook.receipts().sends() == sent).then_some(())).await;
+    }
+
+    run("cluster kill-switch --everything --reason move --by ada").await;
+    accepted(node.connection(), vec![track("ben", "asked", "Asked", &json!({}))]).await;
+    assert!(run("cluster health").await.contains("2 messages are waiting while everything is paused, and will expire"));
 }
 
 /// The message would expire before this switch does, so the customer's timer is much earlier than the switch's end.

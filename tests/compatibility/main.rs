@@ -9,6 +9,7 @@ mod analytics;
 mod catch_up;
 mod codes;
 mod conversations;
+mod deliveries;
 mod erasures;
 mod fan_outs;
 mod feed;
@@ -435,12 +436,21 @@ fn kill_switches_match_golden_bytes() {
             hold(KillSwitchScope::Channel("email".parse().unwrap())),
         ],
         lifted: vec![LiftedSwitch { at: Timestamp::UNIX_EPOCH, until: Timestamp::UNIX_EPOCH }],
+        ..KillSwitches::default()
     };
     let written = [text(&records::kill_switches_write(&switches))];
     assert_eq!(written.as_slice(), golden("kill-switches-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();
     let keyspace = stored(&directory, "kill-switches-1.txt");
     assert_eq!(records::kill_switches(keyspace.as_ref()).unwrap(), switches);
+
+    let delivery = |provider| KillSwitchScope::Delivery { journey: "cart".parse().unwrap(), provider };
+    let cleared = [(delivery(None), Timestamp::UNIX_EPOCH)].into();
+    let switches = KillSwitches { on: vec![hold(delivery(Some("relay".to_owned())))], cleared, ..switches };
+    let written = [text(&records::kill_switches_write(&switches))];
+    assert_eq!(written.as_slice(), golden("kill-switches-2.txt", &written));
+    let directory = tempfile::tempdir().unwrap();
+    assert_eq!(records::kill_switches(stored(&directory, "kill-switches-2.txt").as_ref()).unwrap(), switches);
 }
 
 #[test]

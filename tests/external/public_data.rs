@@ -212,7 +212,8 @@ pub(crate) fn bounces() -> Result<String, Skipped> {
         };
         for (index, label) in row[1].split(',').enumerate().filter(|(_, label)| *label != "none") {
             let (found, all) = &mut counts[usize::from(["userunknown", "hostunknown", "hasmoved"].contains(&label))];
-            *found += u32::from(recipients.get(index).is_some_and(|it| it.outcome == RecipientOutcome::DeadAddress));
+            let dead = [RecipientOutcome::DeadAddress, RecipientOutcome::SuspectedDeadAddress];
+            *found += u32::from(recipients.get(index).is_some_and(|it| dead.contains(&it.outcome)));
             *all += 1;
         }
     }

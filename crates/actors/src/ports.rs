@@ -118,7 +118,7 @@ pub struct WaitingSendGroup {
     pub channel: Option<ChannelId>,
     /// The category of the sends.
     pub category: Category,
-    /// The number of such sends in memory.
+    /// The number of such sends.
     pub sends: usize,
     /// How long the oldest send has waited on this node.
     pub longest_wait: Duration,

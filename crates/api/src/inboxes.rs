@@ -225,7 +225,18 @@ impl InboxService {
             let detail = String::new();
             return self
                 .customers
-                .execute(customer, CustomerCommand::Report { send, status, at, detail, attempted: true })
+                .execute(
+                    customer,
+                    CustomerCommand::Report {
+                        send,
+                        status,
+                        at,
+                        detail,
+                        attempted: true,
+                        provider: String::new(),
+                        is_suspected: false,
+                    },
+                )
                 .await;
         }
         match self

@@ -212,14 +212,19 @@ impl pb::message_service_server::MessageService for MessageService {
 }
 
 impl MessageService {
-    /// Returns whether an outcome is recorded for an attempt that reached a provider.
-    async fn has_provider_attempt(&self, customer: &CustomerId, send: OutboundMessage) -> Result<bool, QueryError> {
+    /// Returns the provider of the last attempt that reached one and has a recorded outcome.
+    async fn last_provider(&self, customer: &CustomerId, send: OutboundMessage) -> Result<Option<String>, QueryError> {
         let id = customer.clone();
         let attempts = self.customers.read(customer, move |records| attempts(records, &id, [&send])).await?;
         let reached = |attempt: &AttemptSummary| {
             ![AttemptSummary::NOT_ASKED, AttemptSummary::RENDER_ERROR].contains(&attempt.outcome)
         };
-        Ok(attempts.into_values().flatten().any(|attempt| reached(&attempt)))
+        Ok(attempts
+            .into_values()
+            .flatten()
+            .filter(reached)
+            .max_by_key(|attempt| attempt.at)
+            .map(|attempt| attempt.provider))
     }
 }
 

@@ -164,6 +164,7 @@ fn delivery(delivery: &DeliveryConfig) -> Result<(), NodeConfigError> {
     check_range("delivery.attempts_max", delivery.attempts_max, 1..=1_000)?;
     check_range("delivery.bounces_percent_max", delivery.bounces_percent_max, 0.001..=100.0)?;
     check_range("delivery.complaints_percent_max", delivery.complaints_percent_max, 0.001..=100.0)?;
+    check_range("delivery.undelivered_percent_max", delivery.undelivered_percent_max, 0.001..=100.0)?;
     for (name, provider) in &delivery.providers {
         let key = |field: &str| format!("delivery.providers.{name}.{field}");
         check_range(key("in_flight_max"), provider.in_flight_max, 1..=10_000)?;

@@ -21,6 +21,8 @@ pub struct DeliveryConfig {
     pub bounces_percent_max: f64,
     /// The same limit for complaints.
     pub complaints_percent_max: f64,
+    /// The percentage of a journey's recent messages that a provider may fail to deliver before it gets no more.
+    pub undelivered_percent_max: f64,
     /// The country of national phone numbers whose customer has none, such as `DE`.
     pub default_country: Option<String>,
     /// The accounts at providers, by name.
@@ -37,6 +39,7 @@ impl Default for DeliveryConfig {
             attempts_max: 80,
             bounces_percent_max: 10.0,
             complaints_percent_max: 0.5,
+            undelivered_percent_max: 50.0,
             default_country: None,
             providers: BTreeMap::new(),
             channels: BTreeMap::new(),

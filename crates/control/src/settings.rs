@@ -68,6 +68,8 @@ pub(crate) fn decision_settings(
             KillSwitchScope::Everything => settings.cluster_pause = Some(hold),
             KillSwitchScope::Journey(journey) => drop(settings.journey_pauses.insert(journey, hold)),
             KillSwitchScope::Channel(channel) => drop(settings.channel_pauses.insert(channel, hold)),
+            // The courier applies these, after the decision.
+            KillSwitchScope::Delivery { .. } => {}
         }
     }
     settings

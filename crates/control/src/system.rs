@@ -229,7 +229,7 @@ impl SystemGroup {
 
     /// The kill switches that are on.
     pub fn kill_switches(&self, now: Timestamp) -> Vec<KillSwitch> {
-        let on = |switch: &&KillSwitch| switch.hold.until.is_none_or(|until| now < until);
+        let on = |switch: &&KillSwitch| switch.hold.is_active(now);
         self.topology().kill_switches.on.iter().filter(on).cloned().collect()
     }
 }

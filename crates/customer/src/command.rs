@@ -79,6 +79,11 @@ pub enum CustomerCommand {
         detail: String,
         /// Whether the caller knows of an attempt that the send's state no longer shows.
         attempted: bool,
+        /// The provider that got the message. Empty if it is not known, or the report does not count towards its
+        /// statistics.
+        provider: String,
+        /// Whether it is a bounce that only suggests a dead address. The suppression list alone acts on it.
+        is_suspected: bool,
     },
     /// Resends an accepted message, or retries a failed one.
     Resend {

@@ -90,7 +90,16 @@ pub enum HistoryInput {
         /// Whether the outcome was recorded without running journeys.
         only_noted: bool,
     },
-    /// A delivery report arrived, such as a bounce or a click.
+    /// A bounce arrived whose wording suggests that the address does not exist.
+    SuspectedBounce {
+        /// The send.
+        send: SendId,
+        /// When it bounced, according to the reporter.
+        reported_at: Timestamp,
+        /// The mail server's explanation.
+        detail: String,
+    },
+    /// Any other delivery report arrived, such as a bounce or a click.
     Report {
         /// The send.
         send: SendId,
@@ -221,6 +230,9 @@ impl HistoryRow {
         let (send, status, occurred_at, detail) =
             match &self.input {
                 HistoryInput::Report { send, status, reported_at, detail } => (*send, *status, *reported_at, detail),
+                HistoryInput::SuspectedBounce { send, reported_at, detail } => {
+                    (*send, MessageStatus::Bounced, *reported_at, detail)
+                }
                 HistoryInput::Outcome { send, outcome: AttemptOutcome::Refused(reason) }
                 | HistoryInput::Attempted {
                     send, outcome: AttemptOutcome::Refused(reason), only_noted: false, ..
@@ -242,6 +254,7 @@ impl HistoryInput {
             | Self::OutcomeNoted { send, .. }
             | Self::Attempted { send, .. }
             | Self::Report { send, .. }
+            | Self::SuspectedBounce { send, .. }
             | Self::Redelivered { send, .. }
             | Self::Resent { send, .. }
             | Self::Overdue { send, .. } => Some(*send),

@@ -176,6 +176,7 @@ impl RenderInputs {
             enrolment: send.enrolment,
             attempt: AttemptId { epoch: Epoch(0), number: 1, failed: 0 },
             is_at_most_once: false,
+            deadline: None,
             journey: kind.journey.clone(),
             step: kind.step.clone(),
             visit: send.visit,

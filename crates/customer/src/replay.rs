@@ -21,6 +21,7 @@ use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
+use baton_model::send::MessageStatus;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use jiff::{SignedDuration, Timestamp};
@@ -216,6 +217,18 @@ impl HistoryReplayer {
         if let Some(known) = self.original_versions.as_ref().and_then(|versions| versions.version(version)) {
             self.library.insert(Arc::clone(known));
         }
+        // With the original documents a report was accepted, whatever the send's state. With others, the message may
+        // never have been sent.
+        let attempted = self.original_versions.is_some();
+        let report = |send, status, at, detail, is_suspected| CustomerCommand::Report {
+            send,
+            status,
+            at,
+            detail,
+            attempted,
+            provider: String::new(),
+            is_suspected,
+        };
         let command = match input {
             HistoryInput::Event { event, traits, arrival } => self.ingest(to_incoming_event(&event, traits), arrival),
             HistoryInput::Timer { .. } => CustomerCommand::Wake,
@@ -233,15 +246,10 @@ impl HistoryReplayer {
                 self.outcome_command(send, outcome, provider_reply, only_noted)
             }
             HistoryInput::Report { send, status, reported_at, detail } => {
-                // With the original documents the report was accepted, whatever the send's state. With others, the
-                // message may never have been sent.
-                CustomerCommand::Report {
-                    send,
-                    status,
-                    at: reported_at,
-                    detail,
-                    attempted: self.original_versions.is_some(),
-                }
+                report(send, status, reported_at, detail, false)
+            }
+            HistoryInput::SuspectedBounce { send, reported_at, detail } => {
+                report(send, MessageStatus::Bounced, reported_at, detail, true)
             }
             HistoryInput::Resent { send, new_send, enrolment_data, by, reason } => {
                 CustomerCommand::Resend { send, new_send, enrolment_data: Some(enrolment_data), by, reason }

@@ -123,6 +123,8 @@ pub struct DeliveryPermit {
     pub attempt: AttemptId,
     /// Whether the attempt must wait until this decision is durable, because the channel delivers at most once.
     pub is_at_most_once: bool,
+    /// When the message expires. A preview has none.
+    pub deadline: Option<Timestamp>,
     /// The journey that sends.
     pub journey: JourneyId,
     /// The step that sends.

@@ -1,5 +1,5 @@
 //! The `Courier` through which shards deliver messages. It admits nothing while this node's opt-outs may be stale,
-//! blocks suppressed addresses, adds tracked links to emails, and counts messages towards their channel's reputation.
+//! blocks suppressed addresses, and adds tracked links to emails.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,6 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{ScreeningRefusal, SuppressionError, SuppressionList};
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
-use baton_model::send::MessageStatus;
 use baton_model::suppression::{
     CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
 };
@@ -24,7 +23,6 @@ use tokio::time::timeout;
 
 use crate::links::MessageLinks;
 use crate::provider_health::ProviderHealth;
-use crate::reputation::ReputationStream;
 use crate::tracked_links::track;
 
 /// Makes the final checks in front of a node's providers. Clones share their state.
@@ -130,8 +128,6 @@ impl ProviderAdmission for NodeAdmission {
             let Some(slot) = &mut self.slot else { return later("the channel is no longer an inbox".to_owned()) };
             track(&parts.links, &mut delivery);
             let address = screening.destination.as_ref().map(|destination| destination.address.clone());
-            let stream =
-                ReputationStream::new(delivery.channel.clone(), screening.contact.category, screening.journey.as_ref());
             let library = parts.definitions.newest();
             match parts.list.screen(&mut delivery, screening, &library.current().taxonomy).await {
                 Ok(()) => {}
@@ -141,25 +137,9 @@ impl ProviderAdmission for NodeAdmission {
             if address.as_ref().is_some_and(is_national) {
                 parts.providers.national_numbers.record(parts.providers.clock.machine_now());
             }
-            let shard = parts.links.system.shard_of(&delivery.customer_id);
             let send = delivery.send_id;
             let token = delivery.device.as_ref().map(|_| delivery.message.to().to_owned());
             let attempted = slot.deliver(delivery).await;
-            // Device tokens expire routinely, which does not harm a sender's reputation.
-            let affects_reputation = address.as_ref().is_some_and(|address| address.kind != ChannelKind::Chat);
-            if affects_reputation
-                && matches!(
-                    attempted.outcome,
-                    ProviderOutcome::Accepted { .. } | ProviderOutcome::InvalidAddress { .. }
-                )
-            {
-                let reputation = &parts.providers.reputation;
-                let now = parts.providers.clock.now();
-                reputation.record_sent(&stream, shard, now);
-                if let ProviderOutcome::InvalidAddress { .. } = attempted.outcome {
-                    reputation.record_report(&stream, [shard], now, MessageStatus::Bounced);
-                }
-            }
             if let ProviderOutcome::InvalidAddress { reason } = &attempted.outcome {
                 let by = attempted.provider.clone().unwrap_or_default();
                 let action = SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything);

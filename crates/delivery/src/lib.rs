@@ -2,7 +2,8 @@
 //!
 //! * [`providers`] builds the providers from the node's configuration.
 //! * [`courier`] makes the last checks before each request, such as the suppression list.
-//! * [`provider_health`], [`delivery_health`] and [`reputation`] track failures, delays, bounces and complaints.
+//! * [`provider_health`] and [`delivery_health`] track failures and delays.
+//! * [`stops`] applies the kill switches that Baton turns on when messages do not arrive.
 //! * [`links`] and [`tracked_links`] sign the links in messages, and [`items`] looks up catalog items.
 //!
 //! Shard actors use this crate through the `Courier`, `Items` and `UnsubscribeLinks` ports. It must not depend on
@@ -15,5 +16,5 @@ pub mod items;
 pub mod links;
 pub mod provider_health;
 pub mod providers;
-pub mod reputation;
+pub mod stops;
 pub mod tracked_links;

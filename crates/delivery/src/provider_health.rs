@@ -19,7 +19,6 @@ use tokio::time::sleep;
 use crate::delivery_health::NationalNumberCounter;
 use crate::inbound::InboundActivity;
 use crate::providers::{RecipeAccount, RelayInbound};
-use crate::reputation::ReputationTracker;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -60,8 +59,6 @@ pub struct ProviderHealth {
     pub relays: BTreeMap<String, RelayInbound>,
     /// What has arrived from the providers.
     pub inbound: InboundActivity,
-    /// Bounce and complaint rates by channel.
-    pub reputation: ReputationTracker,
     /// The sends that wait for a provider.
     pub waiting: Arc<WaitingSends>,
     /// The rules that are too expensive to evaluate.

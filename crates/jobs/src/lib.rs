@@ -7,6 +7,7 @@
 
 pub mod archive;
 pub mod conversations;
+pub mod deliveries;
 pub mod earlier_erasures;
 pub mod embeddings;
 pub mod feed;

@@ -14,7 +14,6 @@ use baton_journey::journey::Journey;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_model::text_id::JourneyId;
-use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::CALL_TIMEOUT_MAX;
@@ -25,14 +24,10 @@ use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
 use futures::FutureExt;
-use jiff::SignedDuration;
 use tonic::{Request, Response, Status};
 
 use crate::definitions::DefinitionService;
 use crate::journeys::rows::remove_examples;
-
-/// Every kill switch has an end, because customers wait for it with a timer.
-const PAUSE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 pub(crate) struct BroadcastService(pub(crate) DefinitionService);
 
@@ -111,12 +106,7 @@ impl BroadcastService {
     ) -> Result<pb::Broadcast, RpcError> {
         let journey = self.find(&request.id).await?;
         let since = self.0.clock.now();
-        let pause = SendingPause {
-            by: by.owner()?,
-            reason: validate_reason(request.reason)?,
-            since,
-            until: Some(saturating_add(since, PAUSE_MAX)),
-        };
+        let pause = SendingPause { by: by.owner()?, reason: validate_reason(request.reason)?, since, until: None };
         self.set_kill_switch(&journey.id, Some(pause), by).await?;
         Ok(self.0.journeys.broadcast(&journey).await)
     }

@@ -331,6 +331,8 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::SetKillSwitchRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::KillSwitches>, Status> {
+        let is_upgrading = self.system.format() < baton_model::format::DataFormat::LASTING_KILL_SWITCHES;
+        let request = if is_upgrading { request.map(baton_wire::kill_switch::for_format_10) } else { request };
         let here = |request| self.set_kill_switch_here(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_kill_switch)).await
     }

@@ -49,6 +49,7 @@ pub(crate) struct PeerService {
     pub(crate) definitions: DefinitionService,
     pub(crate) merges: baton_api::customers::CustomerService,
     pub(crate) syncs: baton_jobs::syncs::SyncRunner,
+    pub(crate) outcomes: Arc<baton_jobs::deliveries::OutcomeReader>,
     /// The newest format that this node reads.
     pub(crate) format: DataFormat,
     pub(crate) configured: AdvertisedConfig,
@@ -144,6 +145,14 @@ impl pb::peer_service_server::PeerService for PeerService {
         request: Request<pb::BorrowRatesRequest>,
     ) -> Result<Response<pb::BorrowRatesResponse>, Status> {
         Ok(Response::new(baton_jobs::rates::lend(&self.providers, request.into_inner())))
+    }
+
+    async fn read_outcomes(&self, request: Request<pb::OutcomeQuery>) -> Result<Response<pb::Outcomes>, Status> {
+        grpc_response(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
+            deadline.run(self.outcomes.read_here(request.into_inner())).await?
+        })
+        .await
     }
 
     async fn steer(&self, request: Request<pb::SteerRequest>) -> Result<Response<pb::SteerResponse>, Status> {

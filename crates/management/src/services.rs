@@ -3,23 +3,17 @@
 mod routes;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use baton_api::NodeApi;
-use baton_api::internal_client::{InternalCallError, with_timeout};
 use baton_control::access::signed_links;
+use baton_jobs::deliveries::{DeliveryReview, OutcomeReader};
 use baton_jobs::feed::ChangeFeed;
 use baton_jobs::models::ModelFitter;
 use baton_jobs::review::Reviewer;
 use baton_jobs::syncs::SyncRunner;
 use baton_model::format::DataFormat;
-use baton_model::kill_switch::KillSwitchScope;
 use baton_rpc::server::routes::PortKind;
-use baton_wire::pb::admin::v1::SetKillSwitchRequest;
-use baton_wire::pb::admin::v1::cluster_service_server::ClusterService as _;
-use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
 use baton_worker::job_runner::{Job, JobRunner};
-use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 
 use crate::access::AccessService;
@@ -45,12 +39,14 @@ pub struct ManagementApi {
     stepping: Arc<Mutex<()>>,
     /// Held during the daily review.
     reviewing: Arc<Mutex<()>>,
+    outcomes: Arc<OutcomeReader>,
 }
 
 impl ManagementApi {
     /// Builds on the parts of a node.
     pub fn new(node: Arc<NodeApi>) -> Self {
-        Self { node, plans: Arc::default(), stepping: Arc::default(), reviewing: Arc::default() }
+        let outcomes = Arc::new(OutcomeReader::new(Arc::clone(&node.customers), Arc::clone(&node.providers.courier)));
+        Self { node, plans: Arc::default(), stepping: Arc::default(), reviewing: Arc::default(), outcomes }
     }
 
     /// The jobs that are built from these services.
@@ -61,36 +57,16 @@ impl ManagementApi {
             Arc::new(self.cluster(port)).check_job(),
             self.reviewer().job(Box::new(self.proposals(port))),
             self.syncs().job(runner),
+            DeliveryReview {
+                outcomes: Arc::clone(&self.outcomes),
+                forwarder: self.node.forwarder(port),
+                limits: self.node.config.delivery.clone(),
+            }
+            .job(),
         ];
         jobs.extend(self.models(port).models.jobs());
         jobs.extend(self.feed().jobs(runner));
         jobs
-    }
-
-    /// Turns on a kill switch for one of this node's components.
-    pub fn pause_sending(
-        &self,
-        scope: KillSwitchScope,
-        by: &str,
-        reason: String,
-        duration: Duration,
-    ) -> BoxFuture<'static, Result<(), InternalCallError>> {
-        let scope = match scope {
-            KillSwitchScope::Channel(id) => Scope::Channel(id.to_string()),
-            KillSwitchScope::Journey(id) => Scope::Journey(id.to_string()),
-            KillSwitchScope::Everything => Scope::Everything(true),
-        };
-        let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
-        let request = SetKillSwitchRequest {
-            by: by.to_owned(),
-            scope: Some(scope),
-            off: false,
-            reason,
-            duration_ms,
-            drop_before: None,
-        };
-        let cluster = self.cluster(PortKind::Public);
-        Box::pin(async move { Ok(cluster.set_kill_switch(with_timeout(request)).await.map(drop)?) })
     }
 
     fn keys(&self) -> Arc<KeyStore> {
@@ -263,6 +239,7 @@ impl ManagementApi {
             definitions: self.definitions(PortKind::Peer),
             merges: self.node.customers(PortKind::Peer),
             syncs: self.syncs(),
+            outcomes: Arc::clone(&self.outcomes),
             format: DataFormat(self.node.config.cluster.format_max),
             configured: self.node.configured.clone(),
             forwarder: self.node.forwarder(PortKind::Peer),

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::send::Category;
-use crate::text_id::ChannelId;
+use crate::text_id::{ChannelId, JourneyId};
 
 /// Identifies a queue. A more urgent category compares as greater.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +70,8 @@ pub struct DeliveryRoute {
     pub category: Category,
     /// The channel.
     pub channel: ChannelId,
+    /// The sending journey. A provider can hold one journey, and journeys take turns. `None` for a test message.
+    pub journey: Option<JourneyId>,
     /// The providers to try, in order; empty means those that the configuration gives the channel.
     pub providers: Vec<String>,
     /// The platform of the device, for a push message.
@@ -77,12 +79,22 @@ pub struct DeliveryRoute {
     /// Whether a provider has temporarily rejected this send before. Such a send is preferred for probing whether a
     /// paused provider has recovered, so that failed probes are not recorded in other customers' histories.
     pub was_rejected_temporarily: bool,
+    /// The provider at which this send last timed out. The others are tried first.
+    pub avoided: Option<String>,
 }
 
 impl DeliveryRoute {
     /// Creates the route of a message that is sent at once: a test, a reply to a keyword, or a request for a catalog
     /// item.
     pub fn urgent(channel: ChannelId, providers: Vec<String>) -> Self {
-        Self { category: Category::Transactional, channel, providers, platform: None, was_rejected_temporarily: false }
+        Self {
+            category: Category::Transactional,
+            channel,
+            journey: None,
+            providers,
+            platform: None,
+            was_rejected_temporarily: false,
+            avoided: None,
+        }
     }
 }

@@ -39,6 +39,8 @@ pub struct ReportOrigin {
     pub user_agent: Option<String>,
     /// The provider attributes the open or click to a machine.
     pub is_machine: bool,
+    /// Only the wording of the bounce suggests that the address does not exist.
+    pub is_suspected: bool,
 }
 
 /// A person cannot open an email or click its link sooner than this after the provider accepted it.

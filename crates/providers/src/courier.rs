@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use baton_model::queue::DeliveryRoute;
-use baton_model::text_id::ChannelId;
+use baton_model::text_id::{ChannelId, JourneyId};
 use baton_ports::channel::{DeliveryAttempt, Provider};
 use baton_ports::clock::Clock;
 use baton_ports::courier::{AdmissionBlocker, AttemptReport, SHORT_ADMISSION_WAIT};
@@ -18,7 +18,7 @@ use tokio::sync::{Notify, Semaphore};
 use crate::Secret;
 use crate::delivery::lending::RateShare;
 
-use crate::delivery::{GateConfig, ProviderFailureStreak, ProviderGates, ProviderRate};
+use crate::delivery::{GateConfig, HoldCause, ProviderFailureStreak, ProviderGates, ProviderRate};
 pub use activity::ProviderActivity;
 pub use admission::ProviderSlot;
 use redaction::SecretRedactor;
@@ -152,6 +152,32 @@ impl ProviderCourier {
         all.filter_map(|(entry, gate)| Some((entry.provider.name().to_owned(), gate.refusing()?.clone()))).collect()
     }
 
+    /// Replaces the holds that the cluster has decided. Each names a journey, and the provider that fails to deliver
+    /// its messages. Without a provider, the journey harms the reputation of all.
+    pub fn impose_holds(&self, holds: &[(JourneyId, Option<String>)]) {
+        let now = self.clock.machine_now();
+        let mut gates = self.gates();
+        for (name, index) in &self.by_name {
+            let with_cause = |provider: Option<&String>, cause| {
+                let selected = holds.iter().filter(move |(_, held)| held.as_ref() == provider);
+                selected.map(move |(journey, _)| (journey.clone(), cause)).collect::<Vec<_>>()
+            };
+            let own = [with_cause(Some(name), HoldCause::Provider), with_cause(None, HoldCause::Reputation)];
+            gates.gate_mut(*index).holds.impose(own.into_iter().flatten().collect(), now);
+        }
+    }
+
+    /// Returns each provider and journey that this node holds because of a reply, and the cluster does not hold yet.
+    pub fn refused_journeys(&self) -> Vec<(&str, JourneyId)> {
+        let gates = self.gates();
+        let of_provider = self
+            .providers
+            .iter()
+            .zip(gates.all())
+            .flat_map(|(entry, gate)| gate.holds.refused().map(|journey| (entry.provider.name(), journey.clone())));
+        of_provider.collect()
+    }
+
     /// Returns the number of calls refused for their host or address, for each provider that restricts hosts.
     pub fn refused_calls(&self) -> impl Iterator<Item = (&str, u64)> {
         self.providers
@@ -223,6 +249,9 @@ impl ProviderCourier {
         if let Some(platform) = &route.platform {
             order.retain(|index| self.providers[*index].provider.serves_platform(platform));
         }
+        if let Some(avoided) = &route.avoided {
+            order.sort_by_key(|index| self.providers[*index].provider.name() == avoided);
+        }
         Ok(order)
     }
 
@@ -250,7 +279,8 @@ impl ProviderCourier {
         };
         let gates = self.gates();
         let name = |index: &usize| self.providers[*index].provider.name();
-        let working = order.iter().find(|index| !gates.all()[**index].is_circuit_open());
+        let hold = |index: &usize| Some(gates.all()[*index].holds.hold(route.journey.as_ref()?)?.0);
+        let working = order.iter().find(|index| !gates.all()[**index].is_circuit_open() && hold(index).is_none());
         let reason = match working {
             Some(index) if gates.all()[*index].is_busy() => "the provider is at its concurrency limit".to_owned(),
             Some(index) if gates.all()[*index].starting.is_full() => {
@@ -262,6 +292,8 @@ impl ProviderCourier {
                     |index: &usize| gates.all()[*index].failing().is_some_and(|failing| failing.is_account_problem);
                 let why = if order.iter().any(is_paused) {
                     "paused until its account is fixed"
+                } else if order.iter().any(|index| hold(index).is_some()) {
+                    "paused for this journey until its messages arrive again"
                 } else {
                     "backing off after consecutive failures"
                 };

@@ -230,6 +230,9 @@ impl HttpProvider {
                     ProviderOutcome::RetryLater { reason, .. } if self.hosts.is_some() => {
                         ProviderOutcome::Postponed { reason }
                     }
+                    ProviderOutcome::Unknown { reason } if error.is_timeout() => {
+                        response::timeout(&self.account, reason)
+                    }
                     outcome => outcome,
                 },
             })?;

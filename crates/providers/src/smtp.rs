@@ -195,7 +195,7 @@ impl SmtpProvider {
                     .unwrap_or_else(|| ProviderOutcome::Unknown { reason: describe(&error) })
             }
             Err(_) => {
-                ProviderOutcome::Unknown { reason: format!("no response to the message within {:?}", self.timeout) }
+                ProviderOutcome::TimedOut { reason: format!("no response to the message within {:?}", self.timeout) }
             }
         }
     }

@@ -283,7 +283,15 @@ impl<'s> ScenarioRunner<'s> {
             MessageStatus::deserialize(reader).with_context(|| format!("unknown message status `{status}`"))?;
         let sends = sends_of(&self.shard.customer, step);
         let send = sends.first().with_context(|| format!("step `{step}` sent nothing"))?.id;
-        Ok(CustomerCommand::Report { send, status, at: self.at, detail: String::new(), attempted: false })
+        Ok(CustomerCommand::Report {
+            send,
+            status,
+            at: self.at,
+            detail: String::new(),
+            attempted: false,
+            provider: String::new(),
+            is_suspected: false,
+        })
     }
 
     fn operator(&self, line: &ScenarioLine) -> Result<CustomerCommand> {

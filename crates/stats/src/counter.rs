@@ -9,6 +9,7 @@ use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, PolicyId
 use baton_model::tracking::OpenedBy;
 use jiff::Timestamp;
 
+use crate::delivery::DeliveryOutcome;
 use crate::evidence::{ExperimentCohort, ObservationHorizon, ParticipantStat};
 use crate::histogram::BucketBound;
 use crate::mailbox::MailboxProvider;
@@ -44,6 +45,8 @@ pub enum StatsScope {
     Segment(SegmentId),
     /// The trial of a policy.
     Policy(PolicyId),
+    /// The recent [outcomes](crate::delivery) of a journey's messages.
+    Delivery(JourneyId),
 }
 
 impl StatsScope {
@@ -241,6 +244,15 @@ pub enum CounterKind {
     NotSentReplaced(String),
     /// Messages of [`Self::NotSent`] that have not been retried, and have this more exact cause than their reason.
     NotSentCause(String),
+    /// Messages with this outcome, and the seconds until it was reported.
+    Delivery {
+        /// The provider that got them.
+        provider: String,
+        /// The start of the bucket of time in which it did.
+        start: Timestamp,
+        /// What became of them.
+        outcome: DeliveryOutcome,
+    },
 }
 
 /// Why a conversion has no value.
@@ -255,8 +267,8 @@ pub enum UnvaluedReason {
 impl CounterKind {
     /// Whether it counts current state, and can therefore be recounted from the customers.
     pub fn is_gauge(&self) -> bool {
-        use CounterKind::{Asking, Customers, Dead, HeldNow, Parked, Stuck, Underway, Waiting};
-        matches!(self, Waiting | Stuck | Asking | HeldNow(_) | Underway | Dead | Parked | Customers)
+        use CounterKind::{Asking, Customers, Dead, HeldNow, Parked, Queued, Stuck, Underway, Waiting};
+        matches!(self, Waiting | Stuck | Asking | Queued | HeldNow(_) | Underway | Dead | Parked | Customers)
     }
 
     /// Whether a sum over steps would be meaningless.

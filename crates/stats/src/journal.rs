@@ -119,8 +119,8 @@ fn labels_of(counts: &CounterMap) -> BTreeSet<String> {
     labels.filter(|label| label != OTHER_LABELS).collect()
 }
 
-/// Returns what an entry adds to each page of `depth` that is within retention. Measures, segments and policies have
-/// only totals and days, at full depth.
+/// Returns what an entry adds to each page of `depth` that is within retention. Only journeys and customers have
+/// hours and the lesser depth.
 pub fn pages(
     entry: &StatsJournalEntry,
     depth: StatsDepth,
@@ -129,7 +129,7 @@ pub fn pages(
     let mut pages = BTreeMap::new();
     let kept = [TimeGrain::Day, TimeGrain::Hour].map(|grain| (grain, calendar.oldest(grain)));
     for ((subject, at), counts) in &entry.0 {
-        let is_daily = matches!(subject.scope, StatsScope::Measure(_) | StatsScope::Segment(_) | StatsScope::Policy(_));
+        let is_daily = !matches!(subject.scope, StatsScope::Customers | StatsScope::Journey(_));
         if is_daily && depth == StatsDepth::Journey {
             continue;
         }

@@ -13,6 +13,7 @@
 //! The crate performs no I/O. Of Baton's crates, it may depend only on `baton-model`.
 
 mod counter;
+pub mod delivery;
 mod evidence;
 mod experiment;
 mod histogram;

@@ -145,7 +145,7 @@ pub use offsets::{
     all_progress, progress, progress_write, skipped_records, skipped_records_expiry, skipped_records_write,
 };
 pub use opt_outs::{opt_out, opt_out_deletion, opt_out_write, opt_outs, take_opt_outs};
-pub use outbox::{QueuedSends, is_released, outbox, queue_of, queued_sends, released_sends};
+pub use outbox::{QueuedSends, is_released, outbox, queue_lengths, queue_of, queued_sends, released_sends};
 pub use placement::{
     LeaderPin, NodeRestriction, NodeRestrictionRecord, PlacementRecord, balancer, balancer_write,
     node_restriction_write, node_restrictions, operation_deletion, operation_write, operations, placement,

@@ -70,6 +70,9 @@ pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
     findings.extend(crate::catch_up::of_restore_wait(cluster));
     findings.extend(crate::catch_up::finding(cluster));
     findings.extend(cluster.shards.iter().filter_map(crate::catch_up::of_rebuild));
+    let automatic = cluster.kill_switches.iter().filter(|switch| switch.automatic);
+    findings
+        .extend(automatic.map(|switch| Finding { text: crate::kill_switch::describe(switch), since: switch.since }));
     let unready = cluster.nodes.iter().filter(|node| !node.ready);
     findings.extend(unready.map(|node| Finding {
         text: format!("node {} is not ready: {}", node.id, node.obstacles.join("; ")),
@@ -212,7 +215,7 @@ pub fn loss(partition: &pb::PartitionStatus) -> Option<String> {
     loss_time.map(|_| format!("partition {partition}: {what} ({})", format_time(*loss_time)))
 }
 
-fn format_time(time: Option<google::Timestamp>) -> String {
+pub(crate) fn format_time(time: Option<google::Timestamp>) -> String {
     time.and_then(|time| instant::from_pb(time).ok()).map(|time| time.to_string()).unwrap_or_default()
 }
 

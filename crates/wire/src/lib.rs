@@ -40,6 +40,7 @@ pub mod health;
 pub mod hidden_links;
 pub mod instant;
 pub mod json;
+pub mod kill_switch;
 pub mod limits;
 pub mod message;
 pub mod methods;

@@ -298,7 +298,7 @@ async fn the_backup_role_takes_a_backup_whose_restore_warns_without_the_kill_swi
     assert!(job.try_run("key list").await.is_err());
     let restored = NodeProcess::start().await.command(&["restore", backups]).await;
     assert!(
-        restored.status.success() && restored.stderr.starts_with(b"warning: the kill switch is off"),
+        restored.status.success() && restored.stderr.starts_with(b"warning: the kill switch for everything"),
         "{restored:?}"
     );
 }

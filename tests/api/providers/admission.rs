@@ -32,6 +32,7 @@ async fn a_crash_leaves_only_the_request_in_flight_unknown() {
     let accounts = [FakeAccount::start("twilio").await];
     let [twilio] = &accounts;
     let mut fixture = ProviderFixture::start(1, &accounts, "in_flight_max = 1").await;
+    fixture.operator.apply("{kind: Channel, id: twilio, type: sms, providers: [twilio], at_most_once: true}").await;
     occupy(&fixture, twilio, Duration::from_mins(5)).await;
     let customers = ["ada", "ben", "cleo", "dan"];
     for customer in customers {

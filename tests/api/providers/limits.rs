@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::fake_http::FakeResponse;
 
 use super::account::{FakeAccount, body, parse_response};
-use super::fixture::{ProviderFixture, state_and_reason};
+use super::fixture::{ProviderFixture, state_and_reason, unique_id};
 use super::webhook::ProviderWebhook;
 use crate::harness::{eventually, identify, track};
 
@@ -37,20 +38,110 @@ async fn reports_find_a_customer_whose_id_is_longer_than_the_provider_repeats() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn document_can_allow_retries_after_an_unknown_outcome() {
+async fn a_notice_is_retried_after_a_timeout_unless_its_channel_forbids_that() {
     let accounts = [FakeAccount::start("twilio").await];
     let [twilio] = &accounts;
     let fixture = ProviderFixture::start(1, &accounts, "timeout_seconds = 2").await;
     fixture.add_customer("ada", twilio, &json!({})).await;
     let silence = FakeResponse { delay: Duration::from_mins(5), ..FakeResponse::default() };
     twilio.script([silence.clone()]);
-    assert_eq!((fixture.send("ada", "twilio").await.state.as_str(), twilio.take_requests().len()), ("unknown", 1));
-    fixture.operator.apply("{kind: Channel, id: twilio, type: sms, providers: [twilio], at_most_once: false}").await;
-    twilio.script([silence]);
     assert_eq!(
         (state_and_reason(&fixture.send("ada", "twilio").await).as_str(), twilio.take_requests().len()),
         ("accepted", 2)
     );
+    fixture.operator.apply("{kind: Channel, id: twilio, type: sms, providers: [twilio], at_most_once: true}").await;
+    twilio.script([silence]);
+    assert_eq!((fixture.send("ada", "twilio").await.state.as_str(), twilio.take_requests().len()), ("unknown", 1));
+}
+
+/// A journey with a fallback.
+const RECEIPT: &str = "{kind: Journey, id: receipt, category: transactional, entry: {event: receipt}, steps: \
+    [{id: a, message: {channel: twilio, providers: [twilio, vonage], template: tea, vars: {cups: 1}}}]}";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receipt_that_has_timed_out_tries_the_next_provider() {
+    let accounts = [FakeAccount::start("twilio").await, FakeAccount::start("vonage").await];
+    let [twilio, vonage] = &accounts;
+    let fixture = ProviderFixture::start(1, &accounts, "timeout_seconds = 2").await;
+    fixture.operator.apply(RECEIPT).await;
+    fixture.add_customer("ada", twilio, &json!({})).await;
+    let silence = || FakeResponse { delay: Duration::from_mins(5), ..FakeResponse::default() };
+    twilio.script([silence()]);
+    assert_eq!(fixture.send("ada", "receipt").await.state, "accepted");
+    assert_eq!([twilio, vonage].map(|account| account.take_requests().len()), [1, 1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
+    let accounts = [FakeAccount::start("twilio").await, FakeAccount::start("vonage").await];
+    let [twilio, vonage] = &accounts;
+    let mut fixture = ProviderFixture::start(1, &accounts, "[clock]\ntest_start = '2026-01-05T09:00:00Z'").await;
+    fixture.operator.apply(RECEIPT).await;
+    let report = async |fixture: &ProviderFixture, message: &pb::Message, outcome: &str| {
+        let report = json!({
+            "customer_id": message.customer_id,
+            "message_id": message.id,
+            "outcome": format!("MESSAGE_OUTCOME_{outcome}"),
+            "detail": "account locked for +4915112345678",
+        });
+        assert_eq!(
+            fixture.operator.post("/baton.v1.MessageService/ReportOutcome", &report.to_string()).await.status,
+            200
+        );
+    };
+    // A customer's failures count once, so only the last of these messages causes the stop.
+    fixture.add_customer("c0", twilio, &json!({})).await;
+    for _ in 0..25 {
+        fixture.trigger("c0", "receipt").await;
+    }
+    let all_accepted = async || {
+        let request = pb::ListMessagesRequest { customer_id: "c0".to_owned(), ..Default::default() };
+        let listed =
+            fixture.operator.client().ask(request, async |node, request| node.messages().list(request).await).await;
+        Some(listed.unwrap().messages).filter(|all| all.iter().filter(|it| it.state == "accepted").count() == 25)
+    };
+    for message in eventually("one customer's receipts", all_accepted).await {
+        report(&fixture, &message, "UNDELIVERED").await;
+    }
+    for number in 1..20 {
+        let customer = format!("c{number}");
+        fixture.add_customer(&customer, twilio, &json!({})).await;
+        report(&fixture, &fixture.send(&customer, "receipt").await, "UNDELIVERED").await;
+        if number == 10 {
+            fixture.crash().await;
+        }
+    }
+    assert_eq!((twilio.take_requests().len(), vonage.take_requests().len()), (44, 0));
+    let health = eventually("the stop", async || fixture.operator.try_run("cluster health").await.err()).await;
+    let stop = "journey receipt at provider twilio is paused by reputation until its messages arrive again";
+    assert!(health.contains(stop) && health.contains("account locked") && !health.contains("12345678"), "{health}");
+    fixture.wait_for_metric(r#"baton_channel_paused{channel="twilio"} 1"#).await;
+    // The first of these may be a probe already.
+    fixture.trigger("c0", "receipt").await;
+    fixture.trigger("c1", "receipt").await;
+    vonage.wait_for_requests().await;
+    fixture.send("c2", "twilio").await;
+    assert!(!twilio.take_requests().is_empty(), "another journey keeps its provider");
+
+    let advance = async |to: &str| {
+        let request = json!({"to": to, "by": "test"}).to_string();
+        assert_eq!(fixture.operator.post("/baton.admin.v1.ClusterService/AdvanceClock", &request).await.status, 200);
+    };
+    advance("2026-01-05T09:00:20Z").await;
+    let probe = async || {
+        // The clock stands still, so a customer's second message would not be listed as the newest.
+        let customer = unique_id();
+        fixture.add_customer(&customer, twilio, &json!({})).await;
+        let message = fixture.send(&customer, "receipt").await;
+        twilio.take_requests().pop().map(|_| message)
+    };
+    let lost = eventually("a probe", probe).await;
+    vonage.take_requests();
+    report(&fixture, &lost, "UNDELIVERED").await;
+    assert_eq!(vonage.wait_for_requests().await.len(), 1, "the fallback gets the lost probe");
+    advance("2026-01-05T09:00:40Z").await;
+    report(&fixture, &eventually("another probe", probe).await, "DELIVERED").await;
+    eventually("the end of the stop", async || fixture.operator.try_run("cluster health").await.ok()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,7 +171,8 @@ async fn a_channel_pauses_when_too_much_bounces() {
     ProviderWebhook::report(resend, "bounced", &last).unwrap().deliver(&fixture).await;
     fixture.wait_for_metric(r#"baton_channel_paused{channel="resend"} 1"#).await;
     assert!(fixture.operator.run("cluster kill-switch").await.contains("21 of 200 messages bounced, more than 10 %"));
-    assert!(fixture.operator.run("cluster health").await.contains("warning: channel resend is paused by reputation"));
+    let health = fixture.operator.try_run("cluster health").await.unwrap_err();
+    assert!(health.contains("channel resend is paused by reputation until it is resumed"), "{health}");
     fixture.add_customer("late", resend, &json!({})).await;
     assert_eq!(fixture.send("late", "resend").await.state, "deferred");
     fixture.operator.run("cluster kill-switch --channel resend --off").await;

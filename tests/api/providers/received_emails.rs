@@ -124,6 +124,32 @@ async fn a_report_counts_only_with_its_reference_and_for_its_recipients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_suspected_bounce_stops_receipts_only_after_another_on_a_later_day() {
+    let relay = RelayFixture::start("webhook_password = 'open'\n[clock]\ntest_start = '2026-01-05T09:00:00Z'").await;
+    let bounce_invoice = async || {
+        let fields = "Final-Recipient: rfc822; ada@example.org\nAction: failed\nStatus: 5.0.0\nDiagnostic-Code: smtp; 550 no such user";
+        relay.report("delivery-status", fields, &relay.send("ada", "invoice").await).await;
+        assert!(relay.fixture.newest("ada").await.bounce_time.is_some());
+    };
+    let advance = async |to: &str| {
+        let request = json!({"to": to, "by": "test"}).to_string();
+        assert_eq!(
+            relay.fixture.operator.post("/baton.admin.v1.ClusterService/AdvanceClock", &request).await.status,
+            200
+        );
+    };
+    bounce_invoice().await;
+    advance("2026-01-05T10:00:00Z").await;
+    assert!(state_and_reason(&relay.fixture.send("ada", "news").await).contains("suppression_list"));
+    advance("2026-01-05T20:00:00Z").await;
+    bounce_invoice().await;
+    advance("2026-01-06T09:00:00Z").await;
+    bounce_invoice().await;
+    advance("2026-01-06T10:00:00Z").await;
+    assert!(state_and_reason(&relay.fixture.send("ada", "invoice").await).contains("suppression_list"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_reply_from_another_address_is_shown_but_speaks_for_nobody() {
     let relay = RelayFixture::with_webhook().await;
     let caller = &relay.fixture.operator;

@@ -20,11 +20,18 @@ async fn every_recipe_passes_the_suite() {
     let for_messages = built_in().into_iter().filter(|(name, text)| Recipe::read(name, text).unwrap().list.is_none());
     let accounts = join_all(for_messages.map(|(name, _)| FakeAccount::start(name))).await;
     let mut fixture = ProviderFixture::start(1, &accounts, "").await;
-    let in_flight = accounts.iter().map(async |account| {
+    let certain = accounts.iter().map(async |account| {
         let trial = RecipeTest { fixture: &fixture, account };
         trial.check_acceptance().await;
         trial.check_refusal().await;
         trial.check_throttling().await;
+    });
+    join_all(certain).await;
+    let without_key = accounts.iter().filter(|account| !account.recipe.is_idempotent);
+    let documents: String = without_key.map(FakeAccount::documents).collect();
+    fixture.operator.apply(&documents.replace("providers:", "at_most_once: true, providers:")).await;
+    let in_flight = accounts.iter().map(async |account| {
+        let trial = RecipeTest { fixture: &fixture, account };
         trial.check_unknown_outcome().await;
         trial.check_reports().await;
         trial.check_replies().await;
@@ -228,8 +235,8 @@ impl RecipeTest<'_> {
         self.check_settled_with(customer, first, &self.account.take_requests()).await;
     }
 
-    /// With an idempotency key, the message must be retried under that key. Without one it is not retried, and a
-    /// delivery report settles it.
+    /// With an idempotency key, the message must be retried under that key. Without one, the channel forbids a
+    /// retry, and a delivery report settles the message.
     async fn check_settled_with(&self, customer: &str, first: &RecordedRequest, later: &[RecordedRequest]) {
         let message = self.fixture.newest(customer).await;
         if self.account.recipe.is_idempotent {

@@ -11,6 +11,7 @@
 
 mod admissions;
 mod attempt;
+mod backlog_count;
 mod backoff;
 mod cohort;
 mod inheritance;
@@ -60,6 +61,8 @@ pub(super) struct DeliveryState {
     /// The lanes with a pending request for admission at a provider.
     awaiting_admission: BTreeSet<(QueueId, DeliveryRoute)>,
     cohort: AttemptCohort,
+    /// When the rows of the outbox may next be counted. `None` while they are being counted.
+    next_count: Option<MachineTime>,
 }
 
 impl DeliveryState {
@@ -73,6 +76,7 @@ impl DeliveryState {
             pauses: 0,
             awaiting_admission: BTreeSet::new(),
             cohort: AttemptCohort::default(),
+            next_count: Some(MachineTime::default()),
         }
     }
 }

@@ -34,6 +34,8 @@ impl ShardActor {
                 self.requests.retry_failed();
             }
             self.deliveries.outbox.expire(context.now());
+            self.deliveries.outbox.evict_surplus(context.machine_now());
+            self.count_backlog(&context, ctx);
             self.begin_conversion(&context, ctx);
             self.make_progress(&context, ctx);
             self.resume_after_kill_switches(&context, ctx);

@@ -1,7 +1,7 @@
 //! Resumes customers immediately when a kill switch, an operator's pause on sending, is *lifted* (turned off before its
 //! planned end).
 //!
-//! A customer who waits for a kill switch has a timer at or before its planned end. So the shard scans the timers up to
+//! A customer who waits for a kill switch has a timer at or before its next check. So the shard scans the timers up to
 //! that time, and sends [`CustomerCommand::Unhold`] to their customers. It scans when the settings change, and again if
 //! leadership changes shortly afterwards.
 

@@ -234,6 +234,6 @@ fn fold_and_prune(
     let mut fold = records::fold_journal(rows, calendar)?;
     let old = if is_pruned { Vec::new() } else { records::expired_page_deletions(rows, calendar)? };
     let is_pruned = old.is_empty();
-    fold.writes.extend(old);
+    fold.writes.splice(0..0, old);
     Ok((fold, is_pruned))
 }

@@ -390,6 +390,7 @@ impl ShardActor {
                     let permit = permits.iter().position(|(permitted, _)| *permitted == send);
                     let permit = permit.map(|at| CommandOutcome::from_applied(permits.swap_remove(at).1, position));
                     let mut waiting = WaitingSend::new(send, customer.clone(), context.machine_now());
+                    waiting.is_new = true;
                     waiting.trace = commit.trace();
                     self.on_send_released(context, waiting, queue, permit, ctx);
                 }

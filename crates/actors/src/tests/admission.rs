@@ -127,3 +127,12 @@ fn a_send_queues_again_if_the_rate_falls_after_its_admission() {
     fixture.until_settled();
     assert_eq!((send_state(&fixture, "ana"), fixture.courier.log().len()), ("accepted", 1));
 }
+
+#[test]
+fn a_new_leader_counts_the_sends_that_do_not_fit_in_memory() {
+    let fixture = Fixture::with(crate::ActorsConfig { queued_sends_max: 2, ..config() }, DOCUMENTS);
+    fixture.courier.slots.forget_permits(SLOTS);
+    fixture.ingest(&["a", "b", "c", "d", "e", "f", "g"].map(|customer| (customer, "m1")));
+    fixture.change_leader();
+    fixture.until("all are counted", || fixture.shard.status().outbox == 7);
+}

@@ -78,7 +78,7 @@ fn a_campaign_that_hangs_holds_up_no_other_category_and_no_other_channel() {
     );
     ingest_for_customers(&fixture, "Tip", 3);
     check_attempts(&fixture, [IN_FLIGHT_MAX, IN_FLIGHT_MAX, 1]);
-    fixture.until("the rest of the campaign is on disk", || fixture.shard.status().outbox == QUEUED_MAX + 3 + 1);
+    fixture.until("the sends on disk are counted", || fixture.shard.status().outbox == CAMPAIGN + 3 + 1);
     check_all_sent(&fixture, [CAMPAIGN, 3, 1]);
 }
 

@@ -123,6 +123,9 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         HistoryInput::Attempted { send, outcome, provider_reply: reply, only_noted } => {
             attempt_entry(send, &outcome, &reply, only_noted)
         }
+        HistoryInput::SuspectedBounce { send, .. } => {
+            routine_entry(format!("{send} was reported as bounced, and its address may not exist"))
+        }
         HistoryInput::Report { send, status, detail, .. } => {
             let mark = MACHINE_MARKS.iter().map(|(_, mark)| *mark).find(|mark| detail.ends_with(mark));
             routine_entry(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))

@@ -66,6 +66,7 @@ impl InternalClient {
             recipients: origin.recipients,
             user_agent: origin.user_agent,
             machine: origin.is_machine,
+            suspected: origin.is_suspected,
         };
         match self.messages.report_outcome(with_timeout(request)).await {
             Ok(_) => Ok(true),

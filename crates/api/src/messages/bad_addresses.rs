@@ -21,6 +21,8 @@ use baton_ports::events::ParkedEventPolicy;
 use baton_ports::record_store::Records;
 use baton_storage::records::{erasures, has_customer, inputs};
 
+use jiff::SignedDuration;
+
 use super::MessageService;
 use super::reports::OutcomeReport;
 use crate::events::single::opt_out_event;
@@ -28,23 +30,27 @@ use crate::events::single::opt_out_event;
 /// How many of a customer's newest inputs are searched for an address that the customer no longer has.
 const INPUTS_MAX: usize = 20_000;
 
+/// A suspected bounce stops only marketing. It stops all messages if its message was sent this long after an earlier
+/// one bounced, because a rate limit or a fault of the sender would have passed by then.
+const SECOND_BOUNCE_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
 impl MessageService {
-    /// Adds the entry that a report calls for, if any, for the address that the message went to.
+    /// Adds the entry that a report calls for, if any, for the address that the message went to. Returns its scope.
     pub(super) async fn suppress_reported(
         &self,
         profile: &Profile,
         send: &OutboundMessage,
         report: &OutcomeReport,
-    ) -> Result<(), QueryError> {
+    ) -> Result<Option<SuppressionScope>, QueryError> {
         // The unsubscribe page has already updated the list, and knows the scope better.
-        if action(send.kind.topic.as_ref(), report.status).is_none() || is_from_page(report) {
-            return Ok(());
+        if action(send.kind.topic.as_ref(), report).is_none() || is_from_page(report) {
+            return Ok(None);
         }
         let id = send.kind.channel.clone();
         let version = send.kind.version;
         let channel = self.definitions.run_blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
         let Some(channel) = channel.map_err(QueryError::internal)? else {
-            return Ok(());
+            return Ok(None);
         };
 
         let current =
@@ -68,26 +74,42 @@ impl MessageService {
         };
         match written.and_then(|written| self.list.destination(channel.kind, &written, &traits)) {
             Some(destination) => self.suppress(destination.address, send, report).await,
-            None => Ok(()),
+            None => Ok(None),
         }
     }
 
-    /// Adds the entry that a report calls for, if any, for that address.
+    /// Adds the entry that a report calls for, if any, for that address. Returns its scope.
     pub(super) async fn suppress(
         &self,
         address: CanonicalAddress,
         send: &OutboundMessage,
         report: &OutcomeReport,
-    ) -> Result<(), QueryError> {
-        let Some(action) = action(send.kind.topic.as_ref(), report.status) else { return Ok(()) };
-        let id = format!("message {}", send.id);
-        let by = "report".to_owned();
-        let detail = report.detail.clone();
-        let stated = self
-            .list
-            .write_statements(vec![SuppressionStatement { address, action, at: report.at, id, by, detail }])
-            .await;
-        stated.map(drop).map_err(|error| QueryError::unavailable(self.customers.shard_of(&report.customer), error))
+    ) -> Result<Option<SuppressionScope>, QueryError> {
+        let Some(SuppressionAction::Suppress(cause, mut scope)) = action(send.kind.topic.as_ref(), report) else {
+            return Ok(None);
+        };
+        let unavailable = |error| QueryError::unavailable(self.customers.shard_of(&report.customer), error);
+        if report.is_suspected_bounce() {
+            let record = self.list.record(address.clone()).await.map_err(unavailable)?;
+            let first = record.entry(cause, &scope).filter(|entry| entry.is_active);
+            let first_at = first.map(|entry| entry.active_since.unwrap_or(entry.at));
+            if first_at
+                .zip(send.counted_at())
+                .is_some_and(|(first, sent)| sent.duration_since(first) >= SECOND_BOUNCE_AFTER)
+            {
+                scope = SuppressionScope::Everything;
+            }
+        }
+        let statement = SuppressionStatement {
+            address,
+            action: SuppressionAction::Suppress(cause, scope.clone()),
+            at: report.at,
+            id: format!("message {}", send.id),
+            by: "report".to_owned(),
+            detail: report.detail.clone(),
+        };
+        self.list.write_statements(vec![statement]).await.map_err(unavailable)?;
+        Ok(Some(scope))
     }
 
     /// Lists the addresses of a report whose message was erased with its customer. For any other customer, returns
@@ -97,7 +119,7 @@ impl MessageService {
         report: &OutcomeReport,
         missing: QueryError,
     ) -> Result<(), QueryError> {
-        let Some(action) = action(None, report.status) else { return Err(missing) };
+        let Some(action) = action(None, report) else { return Err(missing) };
         let unavailable = |error| QueryError::unavailable(self.customers.shard_of(&report.customer), error);
         let id = self.list.hasher().map_err(unavailable)?.erasure_id(&report.customer);
         let customer = report.customer.clone();
@@ -145,7 +167,7 @@ impl MessageService {
         let statement = |written: &String| {
             Some(SuppressionStatement {
                 address: self.list.destination(ChannelKind::Email, written, &Fields::new())?.address,
-                action: action(None, report.status)?,
+                action: action(None, report)?,
                 at: report.at,
                 id: format!("message {}", report.send),
                 by: "report".to_owned(),
@@ -186,8 +208,11 @@ fn is_from_page(report: &OutcomeReport) -> bool {
     [BY_LINK, BY_PAGE, BY_CHANNEL_CHOICE].contains(&report.detail.as_str())
 }
 
-fn action(topic: Option<&TopicId>, status: MessageStatus) -> Option<SuppressionAction> {
-    Some(match status {
+fn action(topic: Option<&TopicId>, report: &OutcomeReport) -> Option<SuppressionAction> {
+    Some(match report.status {
+        _ if report.is_suspected_bounce() => {
+            SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Marketing)
+        }
         MessageStatus::Bounced => SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything),
         MessageStatus::Complained => {
             SuppressionAction::Suppress(SuppressionCause::Complaint, SuppressionScope::Everything)

@@ -37,7 +37,7 @@ impl MessageService {
         let record = known.sections().ledger.get(send);
         let is_attempted = match &record {
             Some(record) if record.state.is_failure() || was_attempted(&record.state) => true,
-            Some(record) => self.has_provider_attempt(customer, record.clone()).await?,
+            Some(record) => self.last_provider(customer, record.clone()).await?.is_some(),
             None => false,
         };
         // Inputs are also stored with a permit that is given back unused.

@@ -1,12 +1,13 @@
 //! Records delivery reports: what happened to a message after it was sent.
 
 use baton_customer::{CustomerCommand, HistoryInput, was_attempted};
-use baton_delivery::reputation::ReputationStream;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
-use baton_model::send::{MessageStatus, SendState};
-use baton_model::suppression::BY_CHANNEL_CHOICE;
+use baton_model::send::{Category, MessageStatus, OutboundMessage, SendState};
+use baton_model::suppression::{BY_CHANNEL_CHOICE, SuppressionScope};
 use baton_model::text_id::CustomerId;
 use baton_model::tracking::{OpenedBy, ReportOrigin, has_machine_mark, link_name};
 use baton_ports::errors::QueryError;
@@ -50,11 +51,17 @@ impl OutcomeReport {
     pub fn new(customer: CustomerId, send: SendId, status: MessageStatus) -> Self {
         Self { customer, send, status, at: None, detail: String::new(), origin: ReportOrigin::default() }
     }
+
+    /// Whether it is a bounce that only suggests a dead address.
+    pub(super) fn is_suspected_bounce(&self) -> bool {
+        self.status == MessageStatus::Bounced && self.origin.is_suspected
+    }
 }
 
 impl MessageService {
     /// Records a report about a send that was attempted. Repeating a report changes nothing.
-    pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), QueryError> {
+    pub(super) async fn report(&self, mut report: OutcomeReport) -> Result<(), QueryError> {
+        report.origin.is_suspected &= self.system.format() >= DataFormat::SUSPECTED_BOUNCES;
         let known = match self.customers.customer(&report.customer).await {
             Err(missing @ QueryError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
             known => known?,
@@ -62,7 +69,6 @@ impl MessageService {
         let Some(record) = known.sections().ledger.get(report.send) else {
             return self.report_after_erasure(&report, no_message(report.send)).await;
         };
-        let reported = report.status;
         let Some(report) = self.without_copies(report, &record).await? else { return Ok(()) };
         let Some(report) = self.with_machine_mark(report, &record).await? else { return Ok(()) };
         let OutcomeReport { customer, send, status, at, detail, .. } = report.clone();
@@ -94,27 +100,42 @@ impl MessageService {
         if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed) {
             return Ok(());
         }
-        let shard = self.customers.shard_of(&customer);
-        // A message with `to` is transactional for its customer, whatever its journey is.
-        let of_journey =
-            self.definitions.newest().current().journeys.get(&record.kind.journey).map(|journey| journey.category);
-        let stream = ReputationStream::new(
-            record.kind.channel.clone(),
-            of_journey.filter(|_| !record.kind.is_to_customer()).unwrap_or(record.kind.category),
-            Some(&record.kind.journey),
-        );
-        let sent_at = record.counted_at().filter(|_| record.reached_at(status).is_none());
-        let attempted = was_attempted(&record.state) || self.has_provider_attempt(&customer, record.clone()).await?;
+        let is_failure =
+            matches!(status, MessageStatus::Undelivered | MessageStatus::Bounced | MessageStatus::Complained);
+        let is_attempted = was_attempted(&record.state);
+        let stops = self.delivery_stops(&record);
+        let may_end_stop = status == MessageStatus::Delivered && !stops.is_empty();
+        let provider = if is_failure || may_end_stop || !is_attempted {
+            self.last_provider(&customer, record.clone()).await?
+        } else {
+            None
+        };
+        let attempted = is_attempted || provider.is_some();
+        let mut is_suspected = report.is_suspected_bounce();
         if attempted {
             let profile = Profile::clone(known.sections().profile);
-            self.suppress_reported(&profile, &record, &report).await?;
+            is_suspected &=
+                self.suppress_reported(&profile, &record, &report).await? != Some(SuppressionScope::Everything);
         }
         let at = at.unwrap_or_else(|| self.clock.now());
-        self.customers.execute(customer, CustomerCommand::Report { send, status, at, detail, attempted }).await?;
-        if let Some(sent_at) = sent_at {
-            self.providers.reputation.record_report(&stream, self.system.topology().lineage(shard), sent_at, reported);
+        let provider = provider.unwrap_or_default();
+        let is_lost_probe =
+            status == MessageStatus::Undelivered && stops.iter().any(|stop| is_probe(&record, &provider, stop));
+        let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, is_suspected };
+        self.customers.execute(customer, command).await?;
+        if is_lost_probe && record.kind.category != Category::Marketing {
+            self.resend_probe(known, record).await?;
         }
         Ok(())
+    }
+
+    /// Returns the automatic kill switches that are on for the delivery of the message's journey.
+    fn delivery_stops(&self, send: &OutboundMessage) -> Vec<KillSwitch> {
+        let mut switches = self.system.kill_switches(self.clock.now());
+        switches.retain(
+            |it| matches!(&it.scope, KillSwitchScope::Delivery { journey, .. } if *journey == send.kind.journey),
+        );
+        switches
     }
 
     /// Whether the customer's recent history has a click on exactly this URL. Statistics know only its masked name,
@@ -132,8 +153,16 @@ impl MessageService {
     }
 }
 
+/// Whether the message went to a provider that the switch had already stopped.
+fn is_probe(send: &OutboundMessage, provider: &str, stop: &KillSwitch) -> bool {
+    matches!(&stop.scope, KillSwitchScope::Delivery { provider: Some(stopped), .. } if stopped == provider)
+        && send.counted_at().is_some_and(|sent_at| sent_at > stop.hold.since)
+}
+
 pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> Result<OutcomeReport, RequestError> {
-    let pb::ReportOutcomeRequest { message_id, outcome, time, detail, recipients, user_agent, machine, .. } = request;
+    let pb::ReportOutcomeRequest {
+        message_id, outcome, time, detail, recipients, user_agent, machine, suspected, ..
+    } = request;
     if recipients.len() > RECIPIENTS_MAX {
         return Err(invalid_field("recipients", format!("has more than {RECIPIENTS_MAX} addresses")));
     }
@@ -143,7 +172,7 @@ pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> 
         status: parse_outcome(outcome)?,
         at: request::parse_optional_timestamp("time", time)?,
         detail: one_line(&detail, DETAIL_CHARS_MAX),
-        origin: ReportOrigin { recipients, user_agent, is_machine: machine },
+        origin: ReportOrigin { recipients, user_agent, is_machine: machine, is_suspected: suspected },
     })
 }
 

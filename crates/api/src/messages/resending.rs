@@ -3,6 +3,7 @@
 use baton_customer::replay::recover_enrolment_data;
 use baton_customer::{Customer, CustomerCommand, EnrolmentData, HistoryInput, RenderInputs};
 use baton_model::ids::SendId;
+use baton_model::profile::SendingPause;
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::QueryError;
@@ -81,21 +82,42 @@ impl MessageService {
         let reason = validate_reason(reason)?;
         let new_send = send.for_resend(&request_id);
         let known = self.customers.customer(&customer).await?;
-        let ledger = known.sections().ledger;
-        let Some(record) = ledger.get(send) else {
-            return Err(no_message(send).into());
-        };
-        if ledger.get(new_send).is_none() {
-            // The customer's actor refuses to resend a message in any other state.
-            let enrolment_data = match record.state {
-                SendState::Accepted { .. } | SendState::Unknown { .. } => self.enrolment_data_of(known, record).await?,
-                _ => None,
-            };
-            self.customers
-                .execute(customer.clone(), CustomerCommand::Resend { send, new_send, enrolment_data, by, reason })
-                .await?;
-        }
+        let record = known.sections().ledger.get(send).ok_or_else(|| no_message(send))?;
+        self.resend_once(known, record, new_send, by, reason).await?;
         Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, new_send).await?) })
+    }
+
+    /// Repeats a message that Baton risked at a stopped provider, and that did not arrive. If it cannot be resent, such
+    /// as a sensitive code, it remains visible as undelivered.
+    pub(super) async fn resend_probe(&self, known: Customer, probe: OutboundMessage) -> Result<(), QueryError> {
+        let by = SendingPause::BY_REPUTATION.parse().expect("the name is valid");
+        let new_send = probe.id.for_resend("baton/probe");
+        match self.resend_once(known, probe, new_send, by, "the probe was not delivered".to_owned()).await {
+            Err(QueryError::Invalid { .. }) => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Resends a message as `new_send`, unless that exists.
+    async fn resend_once(
+        &self,
+        known: Customer,
+        record: OutboundMessage,
+        new_send: SendId,
+        by: Owner,
+        reason: String,
+    ) -> Result<(), QueryError> {
+        if known.sections().ledger.get(new_send).is_some() {
+            return Ok(());
+        }
+        let customer = known.id().clone();
+        let send = record.id;
+        // The customer's actor refuses to resend a message in any other state.
+        let enrolment_data = match record.state {
+            SendState::Accepted { .. } | SendState::Unknown { .. } => self.enrolment_data_of(known, record).await?,
+            _ => None,
+        };
+        self.customers.execute(customer, CustomerCommand::Resend { send, new_send, enrolment_data, by, reason }).await
     }
 
     /// Returns the retry of a failed message, and whether it existed already. A further retry is made only if the last

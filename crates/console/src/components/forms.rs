@@ -80,9 +80,13 @@ impl PageContext<'_> {
         terms: &str,
     ) -> Markup {
         let durations = [(1, "1 hour"), (8, "8 hours"), (24, "1 day"), (168, "1 week"), (720, "30 days")];
+        let is_kill_switch = action == FormAction::EnableKillSwitch;
         let more = html! {
             p.soft { (terms) }
-            label { "Duration" select name="hours" { @for (hours, text) in durations { option value=(hours) selected[hours == 24] { (text) } } } }
+            label { "Duration" select name="hours" {
+                @if is_kill_switch { option value="0" { "Until it is resumed" } }
+                @for (hours, text) in durations { option value=(hours) selected[hours == 24 && !is_kill_switch] { (text) } }
+            } }
         };
         self.with_reason(action, hidden_fields, label, &more)
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use baton_model::number::format_duration;
 use baton_wire::health::{self, Finding};
+use baton_wire::kill_switch;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
@@ -29,6 +30,8 @@ const CHANGES_MAX: usize = 5;
 pub(crate) struct HealthPanel {
     pub(crate) cluster: admin::Cluster,
     findings: Vec<Finding>,
+    /// The statistics of all journeys. Empty unless a kill switch is on, and the user may read them.
+    stats: pb::StatsResponse,
     /// The newest entries of the audit log, if the user may read it.
     pub(crate) audit: Result<Vec<admin::AuditEntry>, Status>,
     now: i64,
@@ -59,7 +62,12 @@ impl HealthPanel {
         let cluster = cluster?.into_inner();
         let mut findings = health::findings(&cluster);
         findings.extend(sources.iter().flat_map(|sources| health::of_sources(sources.get_ref(), now)));
-        Ok(Self { cluster, findings, audit, now: now.as_second() })
+        let mut stats = pb::StatsResponse::default();
+        if !cluster.kill_switches.is_empty() {
+            let request = with_timeout(HEALTH_TIMEOUT, pb::StatsRequest::default());
+            stats = api.journeys().stats(request).await.map(tonic::Response::into_inner).unwrap_or_default();
+        }
+        Ok(Self { cluster, findings, stats, audit, now: now.as_second() })
     }
 
     pub(crate) fn pill(&self) -> Markup {
@@ -116,8 +124,10 @@ impl HealthPanel {
                 div.note.alarm.wait {
                     div.apart {
                         p {
-                            b { bdi { (switch.scope) } " is paused" } " until " (TimeFormatter::UTC.full(switch.until))
+                            b { bdi { (kill_switch::subject(switch)) } " is paused" } " until "
+                            @if switch.until.is_some() { (TimeFormatter::UTC.full(switch.until)) } @else { (kill_switch::condition(switch)) }
                             " by " bdi { (switch.by) } ": " bdi { (switch.reason) }
+                            @if let Some(expiry) = kill_switch::expiry(switch, &self.stats) { br; (prose(&expiry)) }
                         }
                         @if self.cluster.catch_up.is_none() || switch.scope != "everything" {
                             (context.button(FormAction::DisableKillSwitch, &[("id", &switch.scope)], "Resume"))

@@ -222,7 +222,7 @@ fn render_controls(context: PageContext<'_>, journey: &pb::Journey, sending: Opt
             (sending::controls(context, broadcast))
         } @else if let Some(hold) = &journey.hold {
             div.note.wait {
-                p { "Paused until " (TimeFormatter::UTC.full(hold.until)) " by " bdi { (hold.by) } ": " bdi { (hold.reason) } }
+                p { "Paused" @if hold.until.is_some() { " until " (TimeFormatter::UTC.full(hold.until)) } " by " bdi { (hold.by) } ": " bdi { (hold.reason) } }
                 (context.button(FormAction::DisableKillSwitch, &about, "Resume"))
             }
         }

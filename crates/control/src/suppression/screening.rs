@@ -60,11 +60,10 @@ impl SuppressionList {
                 KillSwitchScope::Everything => true,
                 KillSwitchScope::Journey(paused) => journey.as_ref() == Some(paused),
                 KillSwitchScope::Channel(paused) => *paused == delivery.channel,
+                // The message has been admitted as a probe, or by another provider.
+                KillSwitchScope::Delivery { .. } => false,
             };
-            applies
-                && hold.applies_to(contact.category)
-                && journey.is_some()
-                && hold.until.is_none_or(|until| now < until)
+            applies && hold.applies_to(contact.category) && journey.is_some() && hold.is_active(now)
         };
         if let Some(switch) = topology.kill_switches.on.iter().find(blocks) {
             return Err(ScreeningRefusal::Later(format!("the kill switch for {} is on", switch.scope)));

@@ -10,6 +10,7 @@ use baton_model::audit::{AuditChange, AuditRecord};
 use baton_model::erasure::CustomerRetention;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::NodeId;
+use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::operation::MoveOperation;
@@ -204,7 +205,10 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
     descriptions.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
         let SendingPause { by, reason, until, .. } = &switch.hold;
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));
-        (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{}", reason_suffix(reason)))
+        // Such a reason quotes a provider, and so may name a recipient.
+        let is_quoted = matches!(switch.scope, KillSwitchScope::Delivery { provider: Some(_), .. });
+        let reason = reason_suffix(if is_quoted { "its messages are not delivered" } else { reason });
+        (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{reason}"))
     }));
     descriptions
 }

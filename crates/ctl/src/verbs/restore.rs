@@ -36,8 +36,8 @@ const ACTIVE_WAIT_MAX: Duration = Duration::from_mins(1);
 /// How often the shards' status is fetched while waiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const WITHOUT_KILL_SWITCH: &str = "warning: the kill switch is off, so overdue messages may be sent as soon as the \
-    restore ends, even to those who have opted out since the backup. To prevent that, run \
+const WITHOUT_KILL_SWITCH: &str = "warning: the kill switch for everything is off, so overdue messages may be sent as \
+    soon as the restore ends, even to those who have opted out since the backup. To prevent that, run \
     `baton cluster kill-switch --everything --reason restored` before it ends, or start the nodes of a restore with \
     `cluster.await_restore`";
 

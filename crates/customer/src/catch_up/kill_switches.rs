@@ -29,6 +29,7 @@ pub(crate) fn settings_at(settings: &DecisionSettings, at: Timestamp) -> Decisio
             KillSwitchScope::Channel(channel) => {
                 past_settings.channel_pauses.insert(channel.clone(), hold.clone());
             }
+            KillSwitchScope::Delivery { .. } => {}
         }
     }
     past_settings

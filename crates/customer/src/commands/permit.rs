@@ -76,11 +76,15 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     // `turn.budget` limits the work of evaluating expressions in one decision.
     let failures = turn.budget.failures();
     let mut response = match permit.verdict {
-        PermitVerdict::Granted { attempt, is_at_most_once } => {
+        PermitVerdict::Granted { attempt, is_at_most_once, deadline } => {
             if let Some(granted) = turn.state.ledger.pending().find(|pending| pending.id == send) {
                 invariants::permit_respects_opt_outs(&granted.kind, &turn.state.profile, &turn.current.taxonomy);
             }
-            prepare_permit(turn, send, enrolment_data.as_ref(), attempt, is_at_most_once)
+            let mut response = prepare_permit(turn, send, enrolment_data.as_ref(), attempt, is_at_most_once);
+            if let PermitResponse::Given(permitted) = &mut response {
+                permitted.deadline = deadline;
+            }
+            response
         }
         PermitVerdict::Refused { reason, .. } => PermitResponse::Refused(reason),
         PermitVerdict::Gone => PermitResponse::Gone,
@@ -210,9 +214,11 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<DeliveryPlan> {
     let route = DeliveryRoute {
         category,
         channel,
+        journey: Some(send.kind.journey.clone()),
         providers,
         platform: device.map(|(_, device)| device.kind),
         was_rejected_temporarily: false,
+        avoided: None,
     };
     Some(DeliveryPlan { route, deadline, lacks_items: lacks_items(turn, &send) })
 }
@@ -368,6 +374,7 @@ fn build_permit(
         enrolment: send.enrolment,
         attempt: contents.attempt,
         is_at_most_once: contents.is_at_most_once,
+        deadline: None,
         journey: kind.journey.clone(),
         step: kind.step.clone(),
         visit: send.visit,

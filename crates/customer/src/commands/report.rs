@@ -27,13 +27,15 @@ use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
 use crate::{AnalyticsState, CommandResponse, HistoryInput};
 
-/// A delivery report. `attempted` means that the caller knows of an attempt that the send's state no longer shows.
+/// The fields of [`CustomerCommand::Report`](crate::CustomerCommand::Report).
 #[derive(Debug, Clone)]
 pub(crate) struct ReportArgs {
     pub status: MessageStatus,
     pub at: Timestamp,
     pub detail: String,
     pub attempted: bool,
+    pub provider: String,
+    pub is_suspected: bool,
 }
 
 /// Applies a report. If the customer is parked (their decisions are suspended), only the send and the profile change,
@@ -53,10 +55,21 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let status = report.status;
     let at = report.at.min(turn.at);
     let detail = report.detail.clone();
-    turn.open_input(DecisionCause::Outcome(send), HistoryInput::Report { send, status, reported_at: at, detail });
+    let is_suspected = report.is_suspected;
+    let input = if is_suspected {
+        HistoryInput::SuspectedBounce { send, reported_at: at, detail }
+    } else {
+        HistoryInput::Report { send, status, reported_at: at, detail }
+    };
+    turn.open_input(DecisionCause::Outcome(send), input);
+    turn.count_report(send, &report.provider, status);
     let source = if report.detail.is_empty() { "report" } else { &report.detail };
     let is_first_by_person = record_opener(turn, send, report);
-    apply_status(turn, send, &StatusChange { status, at, source, all_channels_of_kind: false, is_first_by_person });
+    apply_status(
+        turn,
+        send,
+        &StatusChange { status, at, source, all_channels_of_kind: false, is_first_by_person, is_suspected },
+    );
     if status == MessageStatus::Clicked {
         count_click(turn, send, &report.detail);
     }
@@ -81,6 +94,7 @@ pub(super) fn bounce_if_unreachable(turn: &mut Turn<'_>, send: SendId, outcome: 
                 source: detail,
                 all_channels_of_kind: true,
                 is_first_by_person: false,
+                is_suspected: false,
             },
         );
     }
@@ -96,6 +110,8 @@ struct StatusChange<'f> {
     all_channels_of_kind: bool,
     /// Whether it is the first open or click by a person.
     is_first_by_person: bool,
+    /// Whether it is a bounce that must not block the address for all messages.
+    is_suspected: bool,
 }
 
 fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
@@ -109,7 +125,7 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
             reclaim_address(turn, &send);
         }
         match status {
-            MessageStatus::Bounced | MessageStatus::Complained if reported.changed => {
+            MessageStatus::Bounced | MessageStatus::Complained if reported.changed && !change.is_suspected => {
                 suppress_address(turn, &send, change);
             }
             // This applies even to a repeated report, because the customer may have subscribed again in between.

@@ -44,6 +44,7 @@ pub(super) fn record_input(
     provider_reply: ProviderReply,
     only_noted: bool,
 ) {
+    turn.count_attempt(send, &provider_reply.provider, &outcome);
     let input = if provider_reply != ProviderReply::default() {
         HistoryInput::Attempted { send, outcome, provider_reply, only_noted }
     } else if only_noted {

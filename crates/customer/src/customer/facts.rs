@@ -4,6 +4,7 @@
 //! Gauges are a function of a customer's state: a decision subtracts the old state's contribution, and adds the new
 //! one's. Their totals therefore equal the sum of [`Customer::gauges`] over all customers.
 
+mod deliveries;
 mod enrolments;
 mod messages;
 

@@ -67,11 +67,12 @@ pub(super) fn enrolment_timers(enrolment: &Enrolment) -> impl Iterator<Item = (T
     timers.into_iter().filter_map(|(timer, due)| Some((timer, due?)))
 }
 
-/// Returns the next end of the customer's pause, or of a kill switch on one of their journeys.
+/// Returns the end of the customer's pause, or the next check of a kill switch on one of their journeys.
 fn pause_end(turn: &Turn<'_>) -> Option<Timestamp> {
     let journeys = turn.state.live_journeys.iter();
     let kill_switches = journeys.filter_map(|journey| turn.environment.settings.journey_pauses.get(journey));
-    let ends = turn.state.profile.pause.iter().chain(kill_switches).filter_map(|pause| pause.until);
+    let checks = kill_switches.map(|switch| switch.next_check(turn.at));
+    let ends = turn.state.profile.pause.iter().filter_map(|pause| pause.until).chain(checks);
     ends.filter(|end| *end > turn.due).min()
 }
 

@@ -36,6 +36,7 @@ impl RecordedHistory {
                 | HistoryInput::OutcomeNoted { send, .. }
                 | HistoryInput::Attempted { send, .. }
                 | HistoryInput::Report { send, .. }
+                | HistoryInput::SuspectedBounce { send, .. }
                 | HistoryInput::Redelivered { send, .. }
                 | HistoryInput::Overdue { send, .. } => *send = renamed(*send),
                 // The id of a retry follows from the id that it replaces.

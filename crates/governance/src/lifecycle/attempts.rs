@@ -1,8 +1,9 @@
 //! Counts the delivery attempts of a send (one message to one customer on one channel), and decides whether another
 //! attempt is safe. Each attempt needs a *permit* from the customer's actor.
 
+use baton_model::format::DataFormat;
 use baton_model::ids::Epoch;
-use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
+use baton_model::send::{AttemptDeferral, Category, OutboundMessage, SendState};
 use jiff::Timestamp;
 
 use crate::context::PolicyContext;
@@ -71,15 +72,16 @@ pub(crate) fn current(send: &OutboundMessage) -> Option<AttemptState> {
 pub(crate) enum RepeatPolicy {
     /// Attempts are repeated until one is accepted.
     Always,
-    /// Only if all attempts so far are known to have failed. This applies if a provider has no idempotency keys or the
-    /// key has expired, because it could then deliver the message twice.
+    /// Only if all attempts so far are known to have failed. This applies to marketing if a provider has no idempotency
+    /// keys or the key has expired, because it could then deliver the message twice.
     OnlyAfterFailure,
     /// The channel is declared `at_most_once`.
     Never,
 }
 
 impl RepeatPolicy {
-    /// Derives the policy from the send's channel, and from how long its providers remember idempotency keys.
+    /// Derives the policy from the send's channel and category, and from how long its providers remember idempotency
+    /// keys. A missing receipt is worse than a second one, and a second offer is worse than none.
     pub fn for_send(send: &OutboundMessage, context: &PolicyContext<'_>) -> Self {
         let Some(channel) = context.taxonomy.channels.get(&send.kind.channel) else { return Self::Always };
         let is_key_expired = || {
@@ -92,6 +94,9 @@ impl RepeatPolicy {
         };
         match channel.at_most_once {
             Some(true) => Self::Never,
+            None if send.kind.category != Category::Marketing && context.format >= DataFormat::RETRIES_BY_CATEGORY => {
+                Self::Always
+            }
             None if !context.capabilities.key_lifetimes.is_empty() && is_key_expired() => Self::OnlyAfterFailure,
             Some(false) | None => Self::Always,
         }

@@ -42,6 +42,8 @@ pub enum PermitVerdict {
         /// Whether the message is delivered at most once, so that the attempt must not be repeated under this permit.
         /// Despite the name, every permit is recorded before its attempt begins.
         is_at_most_once: bool,
+        /// When the message expires.
+        deadline: Option<Timestamp>,
     },
     /// The attempt is not allowed. If the send is only deferred, a later decision puts it back into the outbox.
     Refused {
@@ -181,6 +183,7 @@ fn grant(
     if expiry::is_paused(&before) {
         send.defer_base = context.at;
     }
+    let deadline = context.message(&send).map(|message| expiry::deadline(&send, &message, context));
     send.went_to = devices::destination_hash(&send, ledger, context);
     let initial = AttemptState { since: context.at, epoch: context.epoch, permitted: 0, failed: 0, hold: None };
     let attempts = attempts.unwrap_or(initial);
@@ -188,7 +191,7 @@ fn grant(
     let attempt = AttemptId { epoch: context.epoch, number, failed: attempts.failed };
     send.state = AttemptState { epoch: context.epoch, permitted: attempt.number, hold: None, ..attempts }.into_state();
     let decision = transition_as(SendStatusChange::Permitted, send, Some(&before), checks, ledger, context);
-    PermitDecision { verdict: PermitVerdict::Granted { attempt, is_at_most_once }, decision: Some(decision) }
+    PermitDecision { verdict: PermitVerdict::Granted { attempt, is_at_most_once, deadline }, decision: Some(decision) }
 }
 
 /// Returns the send's next state, and the reason to give to the caller.

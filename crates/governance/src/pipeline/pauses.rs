@@ -38,10 +38,10 @@ pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>
         let code = if send.kind.is_reply() { ReasonCode::KillSwitch } else { code };
         let detail = format!("{target} paused by {}: {}", active_pause.by, active_pause.reason);
         checks.push(refused(NAME, &detail));
-        StageRefusal::accumulate(
-            &mut refusal,
-            StageRefusal { reason: Reason::new(code, detail), action: RefusalAction::Defer, wake: active_pause.until },
-        );
+        // Resuming a customer is one of their own inputs, so only a kill switch needs a timer.
+        let wake = if target == "customer" { active_pause.until } else { Some(active_pause.next_check(context.at)) };
+        let paused = StageRefusal { reason: Reason::new(code, detail), action: RefusalAction::Defer, wake };
+        StageRefusal::accumulate(&mut refusal, paused);
     }
     if refusal.is_none() {
         refusal = shortage::refusal(send, context)
@@ -70,6 +70,5 @@ pub(crate) fn merge_refusal(send: &OutboundMessage, context: &PolicyContext<'_>)
 }
 
 fn is_in_effect(active_pause: &SendingPause, candidate: &SendCandidate<'_>) -> bool {
-    active_pause.applies_to(candidate.send.kind.category)
-        && active_pause.until.is_none_or(|until| candidate.context.at < until)
+    active_pause.applies_to(candidate.send.kind.category) && active_pause.is_active(candidate.context.at)
 }

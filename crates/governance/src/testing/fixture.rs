@@ -314,7 +314,7 @@ impl Fixture {
         let permit =
             self.with_context(|ledger, context, budget| permit(id, StepValues::default(), ledger, context, budget));
         let verdict = match permit.verdict {
-            PermitVerdict::Granted { attempt, is_at_most_once } => {
+            PermitVerdict::Granted { attempt, is_at_most_once, .. } => {
                 format!("granted {}{}", attempt.number, if is_at_most_once { " at_most_once" } else { "" })
             }
             PermitVerdict::Refused { reason, .. } => format!("refused {}", reason.code.as_str()),

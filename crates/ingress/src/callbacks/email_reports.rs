@@ -92,13 +92,18 @@ impl ProviderCallbacks {
             return None;
         }
         let status = match outcome {
-            RecipientOutcome::DeadAddress if matching.len() <= 1 => MessageStatus::Bounced,
-            RecipientOutcome::DeadAddress | RecipientOutcome::Undelivered => MessageStatus::Undelivered,
+            RecipientOutcome::DeadAddress | RecipientOutcome::SuspectedDeadAddress if matching.len() <= 1 => {
+                MessageStatus::Bounced
+            }
+            RecipientOutcome::DeadAddress | RecipientOutcome::SuspectedDeadAddress | RecipientOutcome::Undelivered => {
+                MessageStatus::Undelivered
+            }
             RecipientOutcome::Delayed => MessageStatus::Accepted,
             RecipientOutcome::Delivered => MessageStatus::Delivered,
             RecipientOutcome::Complaint => MessageStatus::Complained,
         };
         let mut report = OutcomeReport { detail, ..OutcomeReport::new(customer, send, status) };
+        report.origin.is_suspected = outcome == RecipientOutcome::SuspectedDeadAddress;
         report.origin.recipients = matching.into_iter().map(|address| address.text.clone()).collect();
         Some(report)
     }

@@ -11,16 +11,11 @@ use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
-use baton_model::time::saturating_add;
 use baton_rpc::audit_actor::AuditActor;
-use jiff::SignedDuration;
 use tokio::time::sleep;
 
 use super::{Archiver, IDLE_INTERVALS, Result};
 use crate::lock;
-
-/// How long a cluster that is behind its archive pauses, which is the longest time of a kill switch.
-const PAUSE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// How a predecessor compares with what this cluster got from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -84,7 +79,7 @@ impl Archiver {
              messages are still sent",
             self.address_of(archive)
         );
-        let pause = SendingPause { by: by.owner()?, reason, since: now, until: Some(saturating_add(now, PAUSE)) };
+        let pause = SendingPause { by: by.owner()?, reason, since: now, until: None };
         let turn_on = |update: &mut TopologyUpdate| {
             for scope in &scopes {
                 update.set_kill_switch(scope, Some(pause.clone()), now);

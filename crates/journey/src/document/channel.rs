@@ -26,7 +26,8 @@ pub struct ChannelDocument {
     #[serde(default)]
     pub providers: Vec<String>,
     /// If `true`, a message whose outcome is unknown is not retried, so it may be lost. If `false`, it is retried, so
-    /// it may arrive twice. By default it is retried, unless a provider's recipe has no idempotency key.
+    /// it may arrive twice. By default it is retried, unless it is marketing and a provider's recipe has no
+    /// idempotency key.
     pub at_most_once: Option<bool>,
     /// The price of one message, such as `0.07`. All costs, budgets and goal values of a cluster share one currency.
     #[serde(default)]

@@ -40,25 +40,27 @@ impl ClusterService {
 }
 
 pub(super) fn parse_pause(reason: String, duration_ms: i64) -> Result<BalancerRequest, RequestError> {
-    let (reason, duration) = parse_reason_and_duration(reason, duration_ms)?;
+    let reason = parse_reason(reason)?;
+    let duration = parse_duration(duration_ms)?;
     Ok(BalancerRequest::Pause { reason, duration })
 }
 
 /// Validates the reason and the duration of a pause.
-pub(super) fn parse_reason_and_duration(
-    reason: String,
-    duration_ms: i64,
-) -> Result<(String, SignedDuration), RequestError> {
+pub(super) fn parse_reason(reason: String) -> Result<String, RequestError> {
     if reason.is_empty() {
         return Err(invalid_field("reason", "is required: explain why you are making this change"));
     }
+    Ok(reason)
+}
+
+pub(super) fn parse_duration(duration_ms: i64) -> Result<SignedDuration, RequestError> {
     if !(1..=PAUSE_MAX_MS).contains(&duration_ms) {
         return Err(invalid_field(
             "duration_ms",
             format!("{duration_ms} is out of range: expected 1 to {PAUSE_MAX_MS} (30 days)"),
         ));
     }
-    Ok((reason, SignedDuration::from_millis(duration_ms)))
+    Ok(SignedDuration::from_millis(duration_ms))
 }
 
 pub(super) fn parse_throttles(request: &pb::SetThrottlesRequest) -> Result<BalancerRequest, RequestError> {

@@ -15,7 +15,7 @@ use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 
 use super::ClusterService;
-use super::balancer::parse_reason_and_duration;
+use super::balancer::{parse_duration, parse_reason};
 
 impl ClusterService {
     pub(super) async fn set_kill_switch_here(
@@ -34,21 +34,33 @@ impl ClusterService {
             Some(pb::set_kill_switch_request::Scope::Everything(true)) => KillSwitchScope::Everything,
             _ => return Err(invalid_field("scope", "is required: specify a journey, a channel or `everything`").into()),
         };
-        let on = if off { None } else { Some(parse_reason_and_duration(reason, duration_ms)?) };
+        let on = if off { None } else { Some(parse_reason(reason)?) };
+        let duration = (!off && duration_ms != 0).then(|| parse_duration(duration_ms)).transpose()?;
         let drop_before = request::parse_optional_timestamp("drop_before", drop_before)?;
         let owner = by.owner()?;
         let now = self.clock.now();
         let off = if on.is_some() { "" } else { " --off" };
         let call = AuditedCall::new(format!("kill-switch {scope}{off}"), by);
-        let hold = on.map(|(reason, duration)| SendingPause {
+        let hold = on.map(|reason| SendingPause {
             by: owner,
             reason,
             since: now,
-            until: Some(saturating_add(now, duration)),
+            until: duration.map(|duration| saturating_add(now, duration)),
         });
         let unknown = self.unknown_scope_reason(&scope);
         let turn = |placing: &mut TopologyUpdate| {
             if let Some(reason) = unknown {
+                return Err(ClusterError::Refused { reason });
+            }
+            if let Some((new, old)) = hold.as_ref().zip(placing.kill_switch(&scope, now).map(|switch| &switch.hold))
+                && new.until.is_some()
+                && old.until.is_none()
+                && new.by != old.by
+            {
+                let by = &old.by;
+                let reason = format!(
+                    "{scope} is paused by {by} until it is resumed, and a duration would end that pause: omit `--for`, or turn the kill switch off first"
+                );
                 return Err(ClusterError::Refused { reason });
             }
             placing.finish_catch_up(
@@ -72,7 +84,9 @@ impl ClusterService {
         let current = definitions.current();
         let known = match scope {
             KillSwitchScope::Everything => true,
-            KillSwitchScope::Journey(journey) => current.has_ever_contained(journey),
+            KillSwitchScope::Journey(journey) | KillSwitchScope::Delivery { journey, .. } => {
+                current.has_ever_contained(journey)
+            }
             KillSwitchScope::Channel(channel) => current.taxonomy.channels.contains_key(channel),
         };
         (!known).then(|| format!("{scope} does not exist: run `baton list` to see the published documents"))
@@ -81,8 +95,18 @@ impl ClusterService {
 
 pub(super) fn to_pb(switch: &KillSwitch) -> pb::KillSwitch {
     let SendingPause { by, reason, since, until } = &switch.hold;
+    // An operator ends a switch for a journey's delivery by turning off that of the journey.
+    let (scope, provider) = match &switch.scope {
+        KillSwitchScope::Delivery { journey, provider } => {
+            (KillSwitchScope::Journey(journey.clone()), provider.clone())
+        }
+        scope => (scope.clone(), None),
+    };
     pb::KillSwitch {
-        scope: switch.scope.to_string(),
+        scope: scope.to_string(),
+        provider: provider.unwrap_or_default(),
+        automatic: switch.is_automatic(),
+        probing: matches!(switch.scope, KillSwitchScope::Delivery { .. }),
         by: by.to_string(),
         reason: reason.clone(),
         since: Some(instant::to_pb(*since)),

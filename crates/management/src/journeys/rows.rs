@@ -89,6 +89,7 @@ pub(super) fn to_pb(
             | CounterKind::Converted { .. }
             | CounterKind::Squares { .. }
             | CounterKind::Observed { .. }
+            | CounterKind::Delivery { .. }
             | CounterKind::Spent
             | CounterKind::Participants(..)
             | CounterKind::Started

@@ -73,6 +73,11 @@ pub enum ProviderOutcome {
         /// How contact was lost.
         reason: String,
     },
+    /// The provider took too long, and has no idempotency key. It may deliver this attempt and each further one.
+    TimedOut {
+        /// What timed out.
+        reason: String,
+    },
 }
 
 impl ProviderOutcome {
@@ -86,7 +91,7 @@ impl ProviderOutcome {
             Self::Accepted { .. } => Self::NAMES[0],
             Self::FailedPermanently { .. } | Self::InvalidAddress { .. } | Self::OptedOut { .. } => Self::NAMES[1],
             Self::RetryLater { .. } | Self::Postponed { .. } => Self::NAMES[2],
-            Self::Unknown { .. } => Self::NAMES[3],
+            Self::Unknown { .. } | Self::TimedOut { .. } => Self::NAMES[3],
             Self::NotAttempted { .. } => Self::NAMES[4],
             Self::Responded { .. } => Self::NAMES[5],
             Self::Throttled { .. } => Self::NAMES[6],
@@ -106,7 +111,8 @@ impl ProviderOutcome {
             | Self::NotAttempted { reason, .. }
             | Self::Throttled { reason, .. }
             | Self::AccountProblem { reason }
-            | Self::Unknown { reason } => reason,
+            | Self::Unknown { reason }
+            | Self::TimedOut { reason } => reason,
         }
     }
 }

@@ -120,7 +120,7 @@ impl ProviderCourier {
         }
         let now = self.clock.machine_now();
         let mut gates = self.gates();
-        let entered = gates.enter(order, now, route.was_rejected_temporarily);
+        let entered = gates.enter(order, now, route.journey.as_ref(), route.was_rejected_temporarily);
         let chosen =
             order.iter().copied().find(|index| !gates.all()[*index].is_circuit_open()).or(order.first().copied());
         if let Some(mut share) =
@@ -162,7 +162,12 @@ impl ProviderSlot {
         if now >= *turn_ends || order.first() != Some(&provider) || courier.must_yield(&order, route) {
             return None;
         }
-        let pass = courier.gates().gate_mut(provider).enter_as_successor(now)?;
+        let pass = {
+            let mut gates = courier.gates();
+            let gate = gates.gate_mut(provider);
+            let is_held = route.journey.as_ref().is_some_and(|journey| gate.holds.hold(journey).is_some());
+            if is_held { None } else { gate.enter_as_successor(now) }?
+        };
         let mut next = courier.slot(Some(GatePermit { provider, pass }));
         next.turn_ends = *turn_ends;
         Some(next)
@@ -211,6 +216,12 @@ impl ProviderSlot {
         let is_to_device = delivery.device.is_some();
         let at = delivery.attempted_at;
         let began = self.courier.clock.machine_now();
+        let journey = delivery.journey.clone();
+        let recipient = delivery.customer_id.clone();
+        let address = delivery.message.to().to_owned();
+        if let Some(journey) = &journey {
+            self.courier.gates().gate_mut(index).holds.begin_request(journey, began);
+        }
         let sensitive: Vec<Secret> = delivery.sensitive.texts().into_iter().map(Secret::new).collect();
         let outcome = match secrets.redact_outcome(provider.deliver(delivery).await) {
             // Reports refer to the provider's id, which can contain a short code by chance.
@@ -235,6 +246,10 @@ impl ProviderSlot {
         if is_refusal {
             gate.count_refusal(outcome.reason(), now);
         }
+        let must_wait =
+            journey.is_some_and(|journey| gate.holds.record(&journey, (&recipient, &address), &outcome, now));
+        let outcome =
+            if must_wait { ProviderOutcome::AccountProblem { reason: outcome.reason().to_owned() } } else { outcome };
         AttemptReport { provider: Some(provider.name().to_owned()), outcome }
     }
 }

@@ -75,6 +75,7 @@ impl SecretRedactor {
                 ProviderOutcome::NotAttempted { reason: self.redact_to_line(&reason), after }
             }
             ProviderOutcome::Unknown { reason } => ProviderOutcome::Unknown { reason: self.redact_to_line(&reason) },
+            ProviderOutcome::TimedOut { reason } => ProviderOutcome::TimedOut { reason: self.redact_to_line(&reason) },
             // The response to a call goes to the journey unchanged.
             responded @ ProviderOutcome::Responded { .. } => responded,
         }

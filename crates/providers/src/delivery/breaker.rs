@@ -128,6 +128,7 @@ pub(super) fn is_failure(outcome: &ProviderOutcome) -> bool {
         ProviderOutcome::AccountProblem { .. }
         | ProviderOutcome::RetryLater { .. }
         | ProviderOutcome::Unknown { .. }
+        | ProviderOutcome::TimedOut { .. }
         | ProviderOutcome::NotAttempted { .. } => true,
     }
 }

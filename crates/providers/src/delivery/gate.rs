@@ -8,6 +8,7 @@ use baton_ports::clock::MachineTime;
 
 use super::breaker::{BreakerConfig, BreakerPass, CircuitBreaker};
 use super::failure_streak::ProviderFailureStreak;
+use super::holds::JourneyHolds;
 use super::rate::{ProviderRate, TokenBucket};
 use super::start_window::StartWindow;
 
@@ -60,6 +61,8 @@ pub struct ProviderGate {
     pub learned_limit: Option<u32>,
     /// The attempts in flight that are not rendered yet. The gate adds them, and their slots remove them.
     pub starting: StartWindow,
+    /// The journeys whose messages this provider does not get.
+    pub holds: JourneyHolds,
 }
 
 impl ProviderGate {
@@ -75,6 +78,7 @@ impl ProviderGate {
             in_flight_max: config.in_flight_max.max(1),
             learned_limit: None,
             starting: StartWindow::default(),
+            holds: JourneyHolds::default(),
         }
     }
 

@@ -1,12 +1,15 @@
 //! Failover between the gates (circuit breaker, slots and rate limit) of a node's providers.
 //!
-//! A provider is used only while the breakers of all more preferred ones are open. Attempts wait for a provider that is
-//! merely busy or throttled, because failing over to shed load would spend the fallback's sender reputation.
+//! A provider is used only while all more preferred ones have an open breaker or hold the journey. Attempts wait for a
+//! provider that is merely busy or throttled, because failing over to shed load would spend the fallback's sender
+//! reputation.
 
+use baton_model::text_id::JourneyId;
 use baton_ports::clock::MachineTime;
 
 use super::breaker::BreakerPass;
 use super::gate::{GateBlocker, GateConfig, ProviderGate};
+use super::holds::HoldCause;
 
 /// Permission for one attempt with one provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +28,7 @@ pub enum GateWait {
     Throttled(MachineTime),
     /// The chosen provider has no free slot. Retry when an attempt has ended.
     Busy,
-    /// All breakers are open. The earliest allows a probe at this time.
+    /// Every provider has an open breaker or holds the journey. The earliest allows a probe at this time.
     AllCircuitsOpen(MachineTime),
 }
 
@@ -41,12 +44,28 @@ impl ProviderGates {
 
     /// Admits one attempt at the first available provider in `order`, or returns what to wait for. An empty `order`
     /// gives [`GateWait::AllCircuitsOpen`] with `now`.
-    pub fn enter(&mut self, order: &[usize], now: MachineTime, was_refused: bool) -> Result<GatePermit, GateWait> {
+    pub fn enter(
+        &mut self,
+        order: &[usize],
+        now: MachineTime,
+        journey: Option<&JourneyId>,
+        was_refused: bool,
+    ) -> Result<GatePermit, GateWait> {
         let mut earliest: Option<MachineTime> = None;
         for &provider in order {
             let Some(gate) = self.0.get_mut(provider) else { continue };
-            match gate.enter(now, was_refused) {
-                Ok(pass) => return Ok(GatePermit { provider, pass }),
+            let entered = match journey.and_then(|journey| gate.holds.hold(journey)).filter(|(_, probe)| now < *probe) {
+                Some((HoldCause::Reputation, probe)) => return Err(GateWait::AllCircuitsOpen(probe)),
+                Some((HoldCause::Provider, probe)) => Err(GateBlocker::CircuitOpen(probe)),
+                None => gate.enter(now, was_refused),
+            };
+            match entered {
+                Ok(pass) => {
+                    if let Some(journey) = journey {
+                        gate.holds.admit(journey, now);
+                    }
+                    return Ok(GatePermit { provider, pass });
+                }
                 Err(GateBlocker::CircuitOpen(until)) => {
                     earliest = Some(earliest.map_or(until, |known| known.min(until)));
                 }

@@ -9,10 +9,17 @@ use jiff::Timestamp;
 use reqwest::header::HeaderMap;
 
 use crate::call::parse_body;
-use crate::webhook::response::{RETRY_AFTER_MAX, reason, retry_after};
+use crate::webhook::response::{RETRY_AFTER_MAX, reason, retry_after, retry_later};
 
 /// The default and minimum pause after a provider has throttled a request. Most providers count requests per second.
 const THROTTLE_PAUSE_MIN: Duration = Duration::from_secs(1);
+
+/// The statuses that say that the server has not handled the request: Request Timeout and Service Unavailable (RFC
+/// 9110), Too Early (RFC 8470), and Too Many Requests (RFC 6585).
+const NOT_HANDLED: [u16; 4] = [408, 425, 429, 503];
+
+/// The statuses with which a proxy gives up waiting for the provider. 524 is Cloudflare's.
+const GATEWAY_TIMEOUTS: [u16; 2] = [504, 524];
 
 /// A provider's HTTP response, with its body unparsed.
 pub(super) struct RawResponse {
@@ -33,7 +40,11 @@ impl RawResponse {
         let texts =
             headers.iter().filter_map(|(name, text)| Some((name.to_string(), Value::from(text.to_str().ok()?))));
         let response = HttpResponse { status, headers: Value::Map(texts.collect()), body: parse_body(body.as_bytes()) };
-        let Some(ResponseVerdict { class: meaning, detail, after }) = account.verdict(&response, message) else {
+        let verdict = account.verdict(&response, message);
+        if NOT_HANDLED.contains(&status) && verdict.as_ref().is_none_or(|it| it.class == ResponseClass::Unknown) {
+            return Ok(retry_later(status, &headers, body.as_bytes(), attempted_at));
+        }
+        let Some(ResponseVerdict { class: meaning, detail, after }) = verdict else {
             return Err(format!("the recipe does not recognise the response: {}", reason(status, body.as_bytes())));
         };
         let reason = || reason(status, detail.as_ref().unwrap_or(&body).as_bytes());
@@ -50,7 +61,17 @@ impl RawResponse {
             },
             ResponseClass::Postponed => ProviderOutcome::Postponed { reason: reason() },
             ResponseClass::Retry => ProviderOutcome::RetryLater { reason: reason(), after },
+            ResponseClass::Unknown if GATEWAY_TIMEOUTS.contains(&status) => timeout(account, reason()),
             ResponseClass::Unknown => ProviderOutcome::Unknown { reason: reason() },
         })
+    }
+}
+
+/// Returns the outcome of a request that took too long. With an idempotency key, repeating it is harmless.
+pub(super) fn timeout(account: &ProviderAccount, reason: String) -> ProviderOutcome {
+    if account.recipe.is_idempotent {
+        ProviderOutcome::Unknown { reason }
+    } else {
+        ProviderOutcome::TimedOut { reason }
     }
 }

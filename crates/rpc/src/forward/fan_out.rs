@@ -50,6 +50,11 @@ impl Forwarder {
         }
     }
 
+    /// Whether every shard has a known leader.
+    pub fn has_all_leaders(&self) -> bool {
+        self.leaders().1.is_ok()
+    }
+
     /// Queries all shard leaders concurrently, and passes their responses to `merge`, this node's first. Fails if a
     /// shard has no leader or any call fails. If another node forwarded the query, only runs `local`.
     pub fn query_all_leaders<Q: Clone, A, P>(

@@ -85,6 +85,7 @@ layout_enum!(HistoryInput {
     19 => Returned(kept),
     20 => Absorbed { event, traits },
     21 => Merge(step),
+    22 => SuspectedBounce { send, reported_at, detail },
 });
 layout_struct!(ProviderReply { provider, response } without { extra_parts });
 layout_enum!(AttemptOutcome {

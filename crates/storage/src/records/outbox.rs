@@ -60,6 +60,15 @@ pub fn queued_sends(records: &dyn Records, wanted: &QueueSet, limit: usize) -> R
     Ok(queued)
 }
 
+/// Counts the sends of each queue.
+pub fn queue_lengths(records: &dyn Records) -> Result<BTreeMap<QueueId, usize>, ReadRowError> {
+    let mut lengths = BTreeMap::new();
+    for row in rows(records) {
+        *lengths.entry(row?.2).or_default() += 1;
+    }
+    Ok(lengths)
+}
+
 /// Returns whether a send is in the outbox.
 pub fn is_released(records: &dyn Records, send: SendId) -> Result<bool, ReadRowError> {
     Ok(records.get(&key::outbox(send))?.is_some())

@@ -19,8 +19,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_ports::record_store::{Records, Row};
 use baton_shard_protocol::entry::RowWrite;
-use baton_stats::ExperimentEvidence;
 use baton_stats::{CounterMap, StatsCalendar, StatsDepth, StatsJournalEntry, StatsPageKey, TimeGrain, pages};
+use baton_stats::{ExperimentEvidence, StatsScope, delivery};
 use bytes::Bytes;
 
 use super::cluster::{read_singleton, write};
@@ -115,6 +115,9 @@ pub fn fold_journal(records: &dyn Records, calendar: &StatsCalendar) -> Result<J
             page.add(changed.entry(page.clone()).or_default(), &increment);
         }
     }
+    for (_, counts) in changed.iter_mut().filter(|(page, _)| matches!(page.subject.scope, StatsScope::Delivery(_))) {
+        delivery::compact(counts, calendar.now);
+    }
     let rest = entries.without_zeros().map(|rest| journal_write(last, &rest));
     let folded = last - u64::from(rest.is_some());
     let removed = (before + 1..=folded).map(|number| RowWrite { key: keys::entry(number), value: None });
@@ -130,12 +133,21 @@ pub fn fold_journal(records: &dyn Records, calendar: &StatsCalendar) -> Result<J
     Ok(JournalFold { writes, folded })
 }
 
-/// Returns the next batch of deletions for daily and hourly pages that are past their retention.
+/// Returns the next batch of deletions for pages that are past their retention. Apply them before a fold of the same
+/// snapshot, which may write such a page again.
 pub fn expired_page_deletions(records: &dyn Records, calendar: &StatsCalendar) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut scopes = BTreeSet::new();
     let mut deletions = Vec::new();
     for total in records.range(keys::totals(StatsDepth::Steps, SubjectFilter::All)) {
-        scopes.insert(keys::read_page(&total?.key)?.subject.scope);
+        let Row { key, value } = total?;
+        let scope = keys::read_page(&key)?.subject.scope;
+        if !matches!(scope, StatsScope::Delivery(_)) {
+            scopes.insert(scope);
+        } else if deletions.len() < PAGE_DELETIONS_MAX {
+            let mut counts = read(&key, &value)?;
+            delivery::compact(&mut counts, calendar.now);
+            deletions.extend(counts.is_empty().then_some(RowWrite { key, value: None }));
+        }
     }
     for scope in &scopes {
         for (depth, grain) in [StatsDepth::Journey, StatsDepth::Steps]

@@ -19,7 +19,6 @@ use super::vitals::NodeVitals;
 const STALL_MAX: Duration = Duration::from_secs(10);
 
 const EXPIRY_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
-const KILL_SWITCH_NOTICE: Duration = Duration::from_hours(1);
 
 /// Each stage with its label in the metrics, what its stall means, and where to look.
 const STAGES: [(WorkStage, &str, &str, &str); 3] = [
@@ -90,14 +89,6 @@ impl NodeVitals {
         warnings.extend(self.readiness.certificate_warning.borrow().clone());
         if system.leader_term().is_some() {
             warnings.extend(system.topology().keyring.keys.values().filter_map(|key| expiring_key(key, system.now())));
-            let ending = self.kill_switches().into_iter().filter(|(_, left)| *left <= KILL_SWITCH_NOTICE);
-            warnings.extend(ending.map(|(scope, left)| {
-                format!(
-                    "the kill switch for {scope} expires in {}, and its messages are then sent: to extend it, run \
-                     `baton cluster kill-switch` again with `--for`",
-                    format_duration(left.as_secs())
-                )
-            }));
         }
         warnings
     }

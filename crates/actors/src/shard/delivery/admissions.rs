@@ -20,6 +20,8 @@ pub(crate) struct Admissions(RefCell<Option<BTreeMap<SendId, Stage>>>);
 
 /// The admission state of one send.
 enum Stage {
+    /// The send is about to ask for a permit, and has timed out at this provider.
+    Avoiding(String),
     /// No provider has a free slot for the send.
     Waiting(DeliveryPlan),
     Admitted(AdmittedSend),
@@ -45,7 +47,10 @@ impl Default for Admissions {
 
 impl Admissions {
     /// Returns whether the send has a slot on its route, or gets one immediately. If not, its plan is kept.
-    pub(crate) fn admit(&self, send: SendId, plan: DeliveryPlan, courier: &dyn Courier, now: MachineTime) -> bool {
+    pub(crate) fn admit(&self, send: SendId, mut plan: DeliveryPlan, courier: &dyn Courier, now: MachineTime) -> bool {
+        if let Some(Stage::Avoiding(provider)) = self.0.borrow().as_ref().and_then(|stages| stages.get(&send)) {
+            plan.route.avoided = Some(provider.clone());
+        }
         let fits = |admitted: &AdmittedSend| {
             let DeliveryRoute { category, channel, providers, platform, .. } = &admitted.route;
             let route = &plan.route;
@@ -58,6 +63,13 @@ impl Admissions {
             return false;
         };
         self.grant(send, AdmittedSend { route: plan.route, admission, decided_at: now })
+    }
+
+    /// Makes the next [admission](Self::admit) prefer other providers, unless the send already has one.
+    pub(crate) fn avoid(&self, send: SendId, provider: String) {
+        if let Some(stages) = self.0.borrow_mut().as_mut() {
+            stages.entry(send).or_insert(Stage::Avoiding(provider));
+        }
     }
 
     /// Stores a send's admission. Returns `false` after [`Self::close`].

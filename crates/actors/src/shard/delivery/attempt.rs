@@ -22,6 +22,7 @@ use baton_telemetry::trace::Span;
 
 use self::job::AttemptJob;
 use super::admissions::AdmittedSend;
+use super::backoff::TIMEOUTS_MAX;
 use super::outbox::WaitingSend;
 use super::settling::FinishedAttempt;
 use crate::shard::ShardActor;
@@ -83,7 +84,11 @@ impl ShardActor {
         result: AttemptResult,
         ctx: &mut Context<Self>,
     ) {
-        let AttemptResult { outcome, provider_reply, provider, retry_after } = result;
+        let AttemptResult { outcome, provider_reply, provider, retry_after, is_timeout } = result;
+        if is_timeout {
+            waiting.timeouts += 1;
+            waiting.timed_out_at.clone_from(&provider);
+        }
         waiting.last_provider = provider.or(waiting.last_provider);
         let was_provider_called = !matches!(outcome, AttemptOutcome::NotAttempted(_));
         let outcome = match outcome {
@@ -97,7 +102,7 @@ impl ShardActor {
             outcome => outcome,
         };
         waiting.count_attempt(&outcome);
-        let is_last = waiting.attempts >= self.config.attempts_max;
+        let is_last = waiting.attempts >= self.config.attempts_max || waiting.timeouts >= TIMEOUTS_MAX;
         let may_repeat = |permit: &DeliveryPermit| !is_last && (!was_provider_called || !permit.is_at_most_once);
         let outcome = match outcome {
             // While the test clock is stepped, only the last outcome is recorded, because the number of tries depends
@@ -132,6 +137,8 @@ struct AttemptResult {
     /// The provider that was called, or was unavailable.
     provider: Option<String>,
     retry_after: Option<Duration>,
+    /// Whether the attempt timed out at a provider without an idempotency key.
+    is_timeout: bool,
 }
 
 impl AttemptResult {
@@ -154,7 +161,7 @@ impl AttemptResult {
 
 impl From<AttemptOutcome> for AttemptResult {
     fn from(outcome: AttemptOutcome) -> Self {
-        Self { outcome, provider_reply: ProviderReply::default(), provider: None, retry_after: None }
+        Self { outcome, provider_reply: ProviderReply::default(), provider: None, retry_after: None, is_timeout: false }
     }
 }
 

@@ -14,10 +14,18 @@ use crate::config::ActorsConfig;
 /// adds to the customer's history, but the send is at most this late once the account is fixed.
 const NOT_ATTEMPTED_WAIT_MAX: Duration = Duration::from_mins(5);
 
+/// A slow provider without an idempotency key may deliver every attempt that times out. After this many, the send
+/// becomes a dead letter, so that an operator decides whether to risk another copy.
+pub(super) const TIMEOUTS_MAX: u32 = 3;
+
+/// The attempt that may be the last to time out waits about four minutes by default, so that it outlasts a short stall.
+const LAST_CHANCE_DOUBLINGS: u32 = 8;
+
 /// Returns the wait before the send's next attempt, which is at least the provider's `retry_after`.
 pub(super) fn backoff(config: &ActorsConfig, waiting: &WaitingSend, retry_after: Option<Duration>) -> Duration {
+    let doublings_min = if waiting.timeouts + 1 == TIMEOUTS_MAX { LAST_CHANCE_DOUBLINGS } else { 0 };
     let wait = match waiting.not_attempted_streak {
-        0 => jittered_wait(config, waiting.attempts.saturating_sub(1), waiting.send),
+        0 => jittered_wait(config, waiting.attempts.saturating_sub(1).max(doublings_min), waiting.send),
         times => jittered_wait(config, times - 1, waiting.send).min(NOT_ATTEMPTED_WAIT_MAX),
     };
     retry_after.map_or(wait, |retry_after| retry_after.max(wait))
@@ -37,6 +45,16 @@ mod tests {
     use baton_ports::clock::MachineTime;
 
     use super::*;
+
+    #[test]
+    fn the_attempt_after_two_timeouts_waits_for_minutes() {
+        let seconds = |timeouts| {
+            let mut waiting = WaitingSend::new(SendId(0), CustomerId::new("ada").unwrap(), MachineTime::default());
+            (waiting.attempts, waiting.timeouts) = (2, timeouts);
+            backoff(&ActorsConfig::default(), &waiting, None).as_secs()
+        };
+        assert_eq!([0, 1, 2].map(seconds), [1, 1, 192]);
+    }
 
     #[test]
     fn the_wait_doubles_up_to_a_limit_with_25_percent_jitter() {

@@ -134,7 +134,7 @@ impl ShardActor {
         admission: Box<dyn ProviderAdmission>,
         ctx: &mut Context<Self>,
     ) {
-        let Some(waiting) = self.deliveries.outbox.pop_from_lane(queue, route) else { return };
+        let Some(waiting) = self.deliveries.outbox.pop_from_lane(queue, route, context.machine_now()) else { return };
         if !self.deliveries.attempts.borrow_mut().begin(waiting.send, queue.clone()) {
             return;
         }

@@ -4,10 +4,14 @@
 //! Each channel and category has its own queue, with its own order, memory limit and attempts in flight. Within a
 //! queue, sends that wait for the same providers form a *lane*. Sends that do not fit in memory are read from disk once
 //! their queue has room. A send must stay in the queue that its row names, or such a read would not find it.
+//!
+//! A lane keeps the order of release, except that a *fresh* transactional send passes a backlog. Somebody is probably
+//! waiting for it, and the others are late already.
 
 mod queue;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use actix::SpawnHandle;
 use baton_customer::{DeliveryPermit, DeliveryPlan};
@@ -25,6 +29,9 @@ use jiff::Timestamp;
 use crate::ports::WaitingSendGroup;
 use queue::OutboxQueue;
 
+/// How long a transactional send may pass older ones. This also limits how long it waits behind a burst of others.
+const FRESH_FOR: Duration = Duration::from_secs(5);
+
 /// A send that waits for an attempt.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct WaitingSend {
@@ -32,8 +39,14 @@ pub(crate) struct WaitingSend {
     pub(crate) customer: CustomerId,
     /// When the send entered this node's memory.
     pub(crate) since: MachineTime,
+    /// Whether it was released then, rather than read from disk.
+    pub(crate) is_new: bool,
     /// The number of attempts made since then.
     pub(crate) attempts: u32,
+    /// How many of them timed out at a provider without an idempotency key.
+    pub(crate) timeouts: u32,
+    /// The provider of the last of those.
+    pub(crate) timed_out_at: Option<String>,
     /// Whether one of those attempts had an unknown outcome.
     pub(crate) maybe_delivered: bool,
     /// How many consecutive tries ended without a provider considering the message.
@@ -55,7 +68,10 @@ impl WaitingSend {
             send,
             customer,
             since,
+            is_new: false,
             attempts: 0,
+            timeouts: 0,
+            timed_out_at: None,
             maybe_delivered: false,
             not_attempted_streak: 0,
             last_provider: None,
@@ -63,6 +79,11 @@ impl WaitingSend {
             trace: Trace::default(),
             release_number: 0,
         }
+    }
+
+    /// Whether it has only just been released.
+    fn is_fresh(&self, now: MachineTime) -> bool {
+        self.is_new && now.since(self.since) < FRESH_FOR
     }
 
     /// Counts a finished attempt. One that no provider considered does not add to `attempts`.
@@ -79,12 +100,14 @@ impl WaitingSend {
 
 /// The outbox of one shard.
 pub(crate) struct Outbox {
-    /// The most sends of one queue in memory.
+    /// The most sends of one queue in memory. Fresh transactional sends may take as many places again.
     queued_max: usize,
     /// The queues that have a send in memory.
     queues: BTreeMap<QueueId, OutboxQueue>,
     /// The queues that may have further sends on disk.
     unread: QueueSet,
+    /// How many sends of each queue are only on disk. Withdrawals there show only after the next count.
+    on_disk: BTreeMap<QueueId, usize>,
     /// The queues whose rows are being read.
     reading: QueueSet,
     /// Wakes the shard for the next retry.
@@ -98,6 +121,7 @@ impl Outbox {
             queued_max,
             queues: BTreeMap::new(),
             unread: QueueSet::default(),
+            on_disk: BTreeMap::new(),
             reading: QueueSet::default(),
             alarm: None,
         }
@@ -109,9 +133,14 @@ impl Outbox {
         if self.queues.values().any(|known| known.contains(waiting.send)) {
             return;
         }
-        if self.queue_len(&queue) >= self.queued_max {
+        let may_pass = waiting.is_new && category(&queue) == Category::Transactional;
+        if self.queue_len(&queue) >= self.queued_max * if may_pass { 2 } else { 1 } {
+            *self.on_disk.entry(queue.clone()).or_default() += usize::from(waiting.is_new);
             self.unread.insert(queue);
         } else {
+            if let Some(count) = self.on_disk.get_mut(&queue).filter(|_| !waiting.is_new) {
+                *count = count.saturating_sub(1);
+            }
             self.queues.entry(queue).or_default().release(waiting, is_attempted);
         }
     }
@@ -127,7 +156,11 @@ impl Outbox {
     /// Puts a send into the lane of its route, unless it was withdrawn meanwhile.
     pub(crate) fn join_lane(&mut self, waiting: WaitingSend, plan: DeliveryPlan) {
         if let Some(queue) = self.queues.values_mut().find(|queue| queue.contains(waiting.send)) {
-            let route = DeliveryRoute { was_rejected_temporarily: waiting.not_attempted_streak > 0, ..plan.route };
+            let route = DeliveryRoute {
+                was_rejected_temporarily: waiting.not_attempted_streak > 0,
+                avoided: waiting.timed_out_at.clone(),
+                ..plan.route
+            };
             queue.join_lane(waiting, route, plan.deadline);
         }
     }
@@ -144,9 +177,22 @@ impl Outbox {
         self.queues.get(queue).map_or(0, |queue| queue.lane_len(route))
     }
 
-    /// Takes the first send of a lane.
-    pub(crate) fn pop_from_lane(&mut self, queue: &QueueId, route: &DeliveryRoute) -> Option<WaitingSend> {
-        self.queues.get_mut(queue)?.pop_from_lane(route)
+    /// Takes the send of a lane whose turn it is.
+    pub(crate) fn pop_from_lane(
+        &mut self,
+        queue: &QueueId,
+        route: &DeliveryRoute,
+        now: MachineTime,
+    ) -> Option<WaitingSend> {
+        self.queues.get_mut(queue)?.pop_from_lane(route, now)
+    }
+
+    /// Leaves on disk the sends that exceed their queue's limit and are no longer fresh, to make room for new ones.
+    pub(crate) fn evict_surplus(&mut self, now: MachineTime) {
+        for (id, queue) in self.queues.iter_mut().filter(|(_, queue)| queue.len() > self.queued_max) {
+            *self.on_disk.entry(id.clone()).or_default() += queue.evict(queue.len() - self.queued_max, now);
+            self.unread.insert(id.clone());
+        }
     }
 
     /// Takes the sends whose deadline is before `now` out of their lanes and makes them ready, so that their customers
@@ -216,12 +262,14 @@ impl Outbox {
     ) -> Vec<WaitingSendGroup> {
         let mut all = Vec::new();
         for (id, queue) in &self.queues {
+            // The rows on disk name no route, so they count towards the longest lane.
+            let longest = queue.lanes().max_by_key(|(.., sends)| *sends).map(|(route, ..)| route);
             for (route, first, sends) in queue.lanes() {
                 all.push(WaitingSendGroup {
                     obstacle: obstacle(route),
                     channel: Some(route.channel.clone()),
                     category: route.category,
-                    sends,
+                    sends: sends + self.on_disk.get(id).filter(|_| longest == Some(route)).unwrap_or(&0),
                     longest_wait: now.since(first.since),
                 });
             }
@@ -232,12 +280,7 @@ impl Outbox {
                 *sends += 1;
                 *since = retry.since.min(*since);
             }
-            // The shared queue of rows in layout version 1 has no category.
-            let category = if let QueueId::Named(category, _) | QueueId::Attachments(category, _) = id {
-                *category
-            } else {
-                Category::Service
-            };
+            let category = category(id);
             all.extend(retries.into_iter().map(|(provider, (sends, since))| {
                 let obstacle = AdmissionBlocker { provider: Some(provider.to_owned()), reason: String::new() };
                 WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: now.since(since) }
@@ -309,6 +352,21 @@ impl Outbox {
                 self.release(queue.clone(), WaitingSend::new(send, customer, since), is_attempted(send));
             }
         }
+        self.on_disk.retain(|queue, _| self.unread.contains(queue));
+    }
+
+    /// Returns whether a full queue has further sends on disk.
+    pub(crate) fn has_overflow(&self) -> bool {
+        self.queues.keys().any(|queue| self.unread.contains(queue))
+    }
+
+    /// Takes the number of rows of each queue.
+    pub(crate) fn set_row_counts(&mut self, mut rows: BTreeMap<QueueId, usize>) {
+        rows.retain(|queue, _| self.unread.contains(queue) || self.reading.contains(queue));
+        for (queue, count) in &mut rows {
+            *count = count.saturating_sub(self.queue_len(queue));
+        }
+        self.on_disk = rows;
     }
 
     /// Returns whether rows are being read.
@@ -316,9 +374,9 @@ impl Outbox {
         !self.reading.is_empty()
     }
 
-    /// Returns the number of sends in memory.
+    /// Returns the number of sends, in memory and on disk.
     pub(crate) fn len(&self) -> usize {
-        self.queues.values().map(OutboxQueue::len).sum()
+        self.queues.values().map(OutboxQueue::len).chain(self.on_disk.values().copied()).sum()
     }
 
     /// Returns whether no send is in memory, unread or being read.
@@ -338,6 +396,14 @@ impl Outbox {
 
     fn queue_len(&self, queue: &QueueId) -> usize {
         self.queues.get(queue).map_or(0, OutboxQueue::len)
+    }
+}
+
+/// The shared queue of rows in layout version 1 has no category.
+fn category(queue: &QueueId) -> Category {
+    match queue {
+        QueueId::Named(category, _) | QueueId::Attachments(category, _) => *category,
+        QueueId::Unnamed => Category::Service,
     }
 }
 

@@ -40,6 +40,9 @@ impl ShardActor {
 
     /// Requests a permit from the send's customer.
     pub(super) fn request_permit(&mut self, context: &Rc<ShardContext>, waiting: WaitingSend, ctx: &mut Context<Self>) {
+        if let Some(provider) = &waiting.timed_out_at {
+            context.admissions.avoid(waiting.send, provider.clone());
+        }
         let command = CustomerCommand::Permit { send: waiting.send, epoch: context.epoch };
         let customer = waiting.customer.clone();
         let trace = waiting.trace.clone();

@@ -5,8 +5,10 @@
 
 mod catch_up;
 
-use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches};
+use baton_model::format::DataFormat;
+use baton_model::kill_switch::{FORMAT_10_DURATION, KillSwitch, KillSwitchScope, KillSwitches};
 use baton_model::profile::SendingPause;
+use baton_model::time::saturating_add;
 use baton_storage::records::kill_switches_write;
 use jiff::Timestamp;
 
@@ -25,7 +27,11 @@ impl Topology {
 impl TopologyUpdate {
     /// Turns the switch for `scope` on, or off if `pause` is `None`. Like the times in a pause, `now` is customer time,
     /// the time of rules and timers.
-    pub fn set_kill_switch(&mut self, scope: &KillSwitchScope, pause: Option<SendingPause>, now: Timestamp) {
+    pub fn set_kill_switch(&mut self, scope: &KillSwitchScope, mut pause: Option<SendingPause>, now: Timestamp) {
+        if let Some(pause) = pause.as_mut().filter(|_| self.topology.format() < Some(DataFormat::LASTING_KILL_SWITCHES))
+        {
+            pause.until.get_or_insert(saturating_add(now, FORMAT_10_DURATION));
+        }
         let mut switches = self.topology.kill_switches.clone();
         let backed_up: Vec<_> = switches.on.extract_if(.., |switch| self.topology.is_backed_up(switch)).collect();
         if switches.set(scope, pause, now) {
@@ -34,11 +40,16 @@ impl TopologyUpdate {
         }
     }
 
+    /// Returns the switch for `scope`, if it is on.
+    pub fn kill_switch(&self, scope: &KillSwitchScope, now: Timestamp) -> Option<&KillSwitch> {
+        self.topology.kill_switches.on.iter().find(|switch| switch.scope == *scope && switch.hold.is_active(now))
+    }
+
     /// Adds the switches of a backup. A switch that is already on for the same scope takes precedence.
     pub fn restore_kill_switches(&mut self, backed_up: KillSwitches, now: Timestamp) {
         for KillSwitch { scope, hold: pause } in &backed_up.on {
             let is_on_here = self.topology.kill_switches.on.iter().any(|here| here.scope == *scope);
-            if !is_on_here && pause.until.is_none_or(|until| until > now) {
+            if !is_on_here && pause.is_active(now) {
                 self.set_kill_switch(scope, Some(pause.clone()), now);
             }
         }

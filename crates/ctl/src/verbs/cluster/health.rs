@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use baton_client::ClientConfig;
 use baton_model::plural::{agreeing, counted};
+use baton_wire::kill_switch;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
@@ -70,10 +71,24 @@ pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Re
     let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
     let warnings = event_warnings(&cluster);
     findings.extend(source::status::findings(connection, now).await);
-    let mut delivery_warnings: Vec<_> = cluster.kill_switches.iter().map(super::kill_switch::format_switch).collect();
-    delivery_warnings.extend(baton_wire::health::delivery_warnings(&cluster));
     let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
-    let unknown = if is_whole { unknown_messages(connection).await } else { None };
+    let stats = if is_whole { recent_stats(connection).await } else { None };
+    let manual = cluster.kill_switches.iter().filter(|switch| !switch.automatic);
+    let mut delivery_warnings: Vec<_> = manual.map(kill_switch::describe).collect();
+    delivery_warnings.extend(cluster.kill_switches.iter().filter_map(|it| kill_switch::expiry(it, stats.as_ref()?)));
+    delivery_warnings.extend(baton_wire::health::delivery_warnings(&cluster));
+    let queued = stats.iter().flat_map(|stats| &stats.rows).filter(|row| row.queued > 0);
+    delivery_warnings.extend(queued.map(|row| {
+        let enrolments = counted(row.queued, "enrolment");
+        format!("journey {} has {enrolments} waiting for a place, because a customer has too many others", row.journey)
+    }));
+    let dead = stats.iter().flat_map(|stats| &stats.rows).filter(|row| row.dead > 0);
+    delivery_warnings.extend(dead.map(|row| {
+        let messages = counted(row.dead, "dead message");
+        format!("journey {} has {messages} to retry or drop; see `baton message list --state dead`", row.journey)
+    }));
+    // They do not make the cluster unhealthy, because an operator cannot fix them.
+    let unknown: Option<u64> = stats.map(|stats| stats.rows.iter().map(|row| row.unknown).sum());
     let notes = Vec::from_iter(if is_whole { unmerged_subscribers(connection).await } else { None });
     let value = json!({
         "healthy": findings.is_empty(),
@@ -132,13 +147,11 @@ async fn unmerged_subscribers(connection: &ClusterConnection) -> Option<&'static
     )
 }
 
-/// How many messages of today and yesterday may or may not have been sent. They do not make the cluster unhealthy,
-/// because an operator cannot fix them. `None` if the statistics are unavailable.
-async fn unknown_messages(connection: &ClusterConnection) -> Option<u64> {
+/// The statistics of today and yesterday, or `None` if they are unavailable.
+async fn recent_stats(connection: &ClusterConnection) -> Option<pb::StatsResponse> {
     let call = async |node: baton_client::Node, request| node.journeys().stats(request).await;
     let stats = connection.client().ask(pb::StatsRequest { days: 2, ..Default::default() }, call);
-    let stats = timeout(STATS_WAIT_MAX, stats).await.ok()?.ok()?;
-    Some(stats.rows.iter().map(|row| row.unknown).sum())
+    timeout(STATS_WAIT_MAX, stats).await.ok()?.ok()
 }
 
 /// The warnings that all nodes gave to senders of events, the most frequent first. They say nothing about the health of

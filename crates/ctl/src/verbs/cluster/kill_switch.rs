@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
-use baton_wire::{catch_up, instant, json};
+use baton_wire::{catch_up, instant, json, kill_switch};
 use jiff::{SignedDuration, Timestamp};
 
 use super::fetch_cluster;
-use crate::display::format_time;
 use crate::verbs::by::by;
 use crate::verbs::duration::parse_duration;
 use crate::verbs::polling::poll_until;
@@ -42,9 +41,9 @@ pub struct KillSwitchArgs {
     /// Reason for the pause
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
-    /// Duration of the pause, such as `2h` or `20d`; at most 30 days
-    #[arg(long = "for", value_name = "DURATION", default_value = "4h", value_parser = parse_duration)]
-    duration: SignedDuration,
+    /// End the pause by itself after this time, such as `2h` or `20d`; at most 30 days
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    duration: Option<SignedDuration>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -60,7 +59,7 @@ impl KillSwitchArgs {
             let catch_up = catch_up::finding(&cluster).map(|finding| finding.text);
             return Ok(build_output(&admin::KillSwitches { switches: cluster.kill_switches }, catch_up));
         }
-        let duration_ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
+        let duration_ms = duration.map_or(0, |duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX).max(1));
         let drop_before = drop_before.map(instant::to_pb);
         let request = admin::SetKillSwitchRequest { by, scope, off, reason, duration_ms, drop_before };
         let call = async |node: baton_client::Node, request| node.cluster().set_kill_switch(request).await;
@@ -70,7 +69,13 @@ impl KillSwitchArgs {
         let is_release = everything
             && off
             && (drop_before.is_some() || before.is_none_or(|cluster| cluster.restore_source.is_none()));
-        let switches = connection.client().ask(request, call).await?;
+        let switches = match connection.client().ask(request.clone(), call).await {
+            // An emergency stop must also work before the nodes are upgraded.
+            Err(status) if status.code() == tonic::Code::InvalidArgument => {
+                connection.client().ask(kill_switch::for_format_10(request), call).await?
+            }
+            result => result?,
+        };
         Ok(build_output(
             &switches,
             if is_release {
@@ -96,13 +101,7 @@ pub(super) async fn await_catch_up(connection: &ClusterConnection, mut was_catch
 }
 
 fn build_output(switches: &admin::KillSwitches, catch_up: Option<String>) -> CommandOutput {
-    let lines: Vec<String> = switches.switches.iter().map(format_switch).chain(catch_up).collect();
+    let lines: Vec<String> = switches.switches.iter().map(kill_switch::describe).chain(catch_up).collect();
     let text = if lines.is_empty() { "no kill switch is on".to_owned() } else { lines.join("\n") };
     CommandOutput::new(json::from_pb(switches), text)
-}
-
-/// Describes a kill switch in one line.
-pub(super) fn format_switch(switch: &admin::KillSwitch) -> String {
-    let admin::KillSwitch { scope, by, reason, until, .. } = switch;
-    format!("{scope} is paused by {by} until {}: {reason}", format_time(*until))
 }

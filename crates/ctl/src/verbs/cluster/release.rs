@@ -109,7 +109,7 @@ impl ClusterReleaseArgs {
                 .kill_switches
                 .iter()
                 .filter(|switch| !source.archive.is_empty() || switch.scope != "everything")
-                .map(kill_switch::format_switch),
+                .map(baton_wire::kill_switch::describe),
         );
         if self.yes {
             let request = admin::ReleaseRestoreRequest {

@@ -6,7 +6,6 @@ use baton_wire::pb::admin::v1 as admin;
 use indicatif::HumanBytes;
 
 use super::balancer::format_pause;
-use super::kill_switch::format_switch;
 use crate::display::format_time;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
 
@@ -21,7 +20,7 @@ fn text(cluster: &admin::Cluster) -> String {
     let controller =
         if *controller == 0 { "no controller".to_owned() } else { format!("controller node {controller}") };
     let heading = format!("cluster {id}, {controller}, documents version {definitions_version}, data format {format}");
-    let held = cluster.kill_switches.iter().map(format_switch);
+    let held = cluster.kill_switches.iter().map(baton_wire::kill_switch::describe);
     let lines: Vec<String> = [heading].into_iter().chain(paused.map(format_pause)).chain(held).collect();
     format!(
         "{}\n\n{}\n\n{}",

@@ -42,10 +42,10 @@ pub(super) fn count_changes(
         .records
         .iter()
         .filter_map(|record| if let DecisionOutcome::Send { send, .. } = record.verdict { Some(send) } else { None });
-    let reported = decision
-        .history
-        .iter()
-        .filter_map(|row| if let HistoryInput::Report { send, .. } = row.input { Some(send) } else { None });
+    let reported = decision.history.iter().filter_map(|row| match row.input {
+        HistoryInput::Report { send, .. } | HistoryInput::SuspectedBounce { send, .. } => Some(send),
+        _ => None,
+    });
     let retried = recorded.clone().filter_map(|send| after.ledger.replaced_by_retry(send));
     let mut ids: Vec<_> = recorded.chain(retried).chain(reported).collect();
     ids.sort_unstable();

@@ -161,7 +161,15 @@ fn the_latest_delivery_report_determines_the_suppression_reason() {
         fixture.now += SignedDuration::from_hours(1);
         for (status, minute) in order.map(|index| reports[index]) {
             let at = sent_at + SignedDuration::from_mins(minute);
-            fixture.apply(CustomerCommand::Report { send: *send, status, at, detail: String::new(), attempted: false });
+            fixture.apply(CustomerCommand::Report {
+                send: *send,
+                status,
+                at,
+                detail: String::new(),
+                attempted: false,
+                provider: String::new(),
+                is_suspected: false,
+            });
         }
         let suppressed = fixture.customer.sections().profile.suppressed.values().next().unwrap();
         assert_eq!(

@@ -185,7 +185,15 @@ fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
     assert_eq!(send.state.name(), "dropped");
     let status = MessageStatus::Delivered;
     let at = recording.inner.now;
-    let report = CustomerCommand::Report { send: send.id, status, at, detail: String::new(), attempted: false };
+    let report = CustomerCommand::Report {
+        send: send.id,
+        status,
+        at,
+        detail: String::new(),
+        attempted: false,
+        provider: String::new(),
+        is_suspected: false,
+    };
     let refused = recording.apply(report);
     assert!(
         matches!(&refused.response, CommandResponse::Refused(why) if why.contains("consent")),
@@ -267,6 +275,8 @@ fn an_unknown_message_that_is_delivered_counts_once_even_if_it_was_first_counted
             at: Timestamp::UNIX_EPOCH,
             detail: String::new(),
             attempted: true,
+            provider: String::new(),
+            is_suspected: false,
         };
         assert_eq!(count(&mut recording, report(MessageStatus::Bounced)), [0, 0], "a bounce does not prove acceptance");
         let expected = if is_listed_as_unknown { [1, -1] } else { [0, 0] };

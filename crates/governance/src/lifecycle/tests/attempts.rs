@@ -151,6 +151,24 @@ fn without_an_idempotency_key_only_certain_failures_are_retried() {
 }
 
 #[test]
+fn other_messages_than_marketing_are_retried_without_an_idempotency_key() {
+    for (message, format, guarantee) in [
+        ("category=transactional", 11, "granted 1"),
+        ("category=service", 11, "granted 1"),
+        ("category=marketing", 11, "granted 1 at_most_once"),
+        ("category=transactional channels=once", 11, "granted 1 at_most_once"),
+        ("category=transactional", 10, "granted 1 at_most_once"),
+    ] {
+        let mut fixture = Fixture::default();
+        fixture.run_line(&format!("message a {message}"));
+        for input in [&format!("format {format}"), "unkeyed email", "request a"] {
+            fixture.run_line(&format!("2024-03-01T10:00Z {input}"));
+        }
+        assert_eq!(fixture.run_line("2024-03-01T10:00Z permit a")[0], guarantee, "{message} in format {format}");
+    }
+}
+
+#[test]
 fn an_unknown_outcome_is_retried_only_until_the_idempotency_key_expires() {
     check_scenario(
         "

@@ -42,9 +42,7 @@ fn an_indefinite_pause_lasts_until_resumed() {
         message a
         2024-03-01T10:00Z pause channel email
         2024-03-01T10:00Z request a
-          a/email deferred paused
-        2024-03-01T10:00Z next
-          never
+          a/email deferred paused next 2024-03-02T10:00
         2024-06-01T10:00Z resume
           a/email released +outbox
         ",
@@ -61,9 +59,9 @@ fn pausing_a_journey_or_channel_does_not_affect_others() {
         2024-03-01T10:00Z pause journey a
         2024-03-01T10:00Z pause channel sms
         2024-03-01T10:00Z request a b c
-          a/email deferred paused
+          a/email deferred paused next 2024-03-02T10:00
           b/email released +outbox
-          c/sms deferred paused
+          c/sms deferred paused next 2024-03-02T10:00
         ",
     );
 }
@@ -76,7 +74,7 @@ fn a_send_can_expire_under_a_kill_switch() {
         2024-03-01T10:00Z request a
           a/email released +outbox
         2024-03-01T11:00Z pause cluster
-          a/email deferred kill_switch next 2024-03-03T10:00 -outbox
+          a/email deferred kill_switch next 2024-03-02T11:00 -outbox
         2024-03-03T10:00Z wake
           a/email expired
         ",

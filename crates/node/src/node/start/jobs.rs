@@ -10,7 +10,7 @@ use baton_control::controller::{node_config, scrub, upgrade};
 use baton_control::definitions::DefinitionStore;
 use baton_control::settings::{sync_snapshot_settings, warn_about_ignored_settings};
 use baton_control::system::SystemGroup;
-use baton_delivery::reputation;
+use baton_delivery::stops;
 use baton_ingress::holders;
 use baton_management::ManagementApi;
 use baton_model::format::DataFormat;
@@ -35,7 +35,7 @@ pub(super) fn spawn(
         membership(context, api),
         access(context, api),
         shards(api),
-        delivery(api, management),
+        delivery(api),
         controller(api),
         api.jobs(&context.jobs, merges),
         management.jobs(&context.jobs),
@@ -130,7 +130,7 @@ fn shards(api: &Arc<NodeApi>) -> Vec<Job> {
 }
 
 /// Returns the jobs for providers, and for the state of addresses and channels.
-fn delivery(api: &Arc<NodeApi>, management: &Arc<ManagementApi>) -> Vec<Job> {
+fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
     vec![
         Job::continuous("profile-migration", api, |api| async move {
             api.list.clone().migrate_profiles(|| api.shards.led_replicas(), api.definitions.clone()).await;
@@ -147,10 +147,8 @@ fn delivery(api: &Arc<NodeApi>, management: &Arc<ManagementApi>) -> Vec<Job> {
         Job::continuous("list-notices", api, |api| {
             holders::run_notifier(api.list.clone(), api.internal_client(), api.definitions.clone())
         }),
-        Job::continuous("reputation", &(api.clone(), management.clone()), |(api, management)| async move {
-            let hold = |scope, by, reason, duration| management.pause_sending(scope, by, reason, duration);
-            let limits = api.config.delivery.clone();
-            reputation::watch(api.providers.clone(), api.system.clone(), api.definitions.clone(), limits, hold).await;
+        Job::continuous("delivery-stops", api, |api| {
+            stops::follow(api.providers.clone(), api.system.clone(), api.definitions.clone())
         }),
     ]
 }

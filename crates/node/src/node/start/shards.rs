@@ -19,7 +19,6 @@ use baton_delivery::items::{AttachmentDownloader, CatalogItems, CatalogServiceCl
 use baton_delivery::links::MessageLinks;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_delivery::providers::ConfiguredProviders;
-use baton_delivery::reputation::ReputationTracker;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_ports::clock::Clock;
 use baton_ports::courier::Courier;
@@ -83,7 +82,6 @@ pub(super) async fn start(
         accounts,
         relays,
         inbound: InboundActivity::default(),
-        reputation: ReputationTracker::default(),
         waiting: Arc::default(),
         rules: Arc::new(FailingRules::new(Arc::clone(definitions), context.clock(), Arc::clone(&context.metrics))),
         national_numbers: NationalNumberCounter::default(),

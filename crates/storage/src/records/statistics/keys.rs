@@ -8,8 +8,8 @@
 //! ```
 //!
 //! The depth is per journey or per step, and the grain is total, day or hour. The scope is empty for customer counts, a
-//! journey's id, or a control character and the id of a measure, segment or policy. The time is `yyyymmdd` for a day,
-//! the first Unix second for an hour, and 0 for a total.
+//! journey's id, or a control character and the id of a measure, segment or policy, or of a journey for its recent
+//! outcomes. The time is `yyyymmdd` for a day, the first Unix second for an hour, and 0 for a total.
 
 use std::ops::Range;
 
@@ -28,11 +28,11 @@ const FOLDED: u8 = 1;
 const PAGES: u8 = 2;
 const JOURNAL: u8 = 3;
 
-/// The prefixes of the scopes of measures, segments and policies. Ids contain no control characters, so these cannot
-/// clash with a journey.
+/// The prefixes of the other scopes. Ids contain no control characters, so these cannot clash with a journey.
 const MEASURE: char = '\u{1}';
 const SEGMENT: char = '\u{2}';
 const POLICY: char = '\u{3}';
+const DELIVERY: char = '\u{4}';
 
 pub(super) fn folded() -> Bytes {
     part_prefix(FOLDED).into()
@@ -63,6 +63,7 @@ pub(super) fn page(page: &StatsPageKey) -> Bytes {
 pub(super) fn totals(depth: StatsDepth, filter: SubjectFilter<'_>) -> KeyRange {
     KeyRange::prefix(match filter {
         SubjectFilter::All => grain_prefix(depth, StatsPeriod::Total),
+        SubjectFilter::Deliveries => [grain_prefix(depth, StatsPeriod::Total), vec![DELIVERY as u8]].concat(),
         SubjectFilter::Only(scope) => scope_prefix(depth, scope, StatsPeriod::Total),
     })
 }
@@ -89,6 +90,7 @@ pub(super) fn read_page(key: &[u8]) -> Result<StatsPageKey, MalformedKeyError> {
             Some(MEASURE) => StatsScope::Measure(scope[1..].parse().ok()?),
             Some(SEGMENT) => StatsScope::Segment(scope[1..].parse().ok()?),
             Some(POLICY) => StatsScope::Policy(scope[1..].parse().ok()?),
+            Some(DELIVERY) => StatsScope::Delivery(scope[1..].parse().ok()?),
             Some(_) => StatsScope::Journey(scope.parse().ok()?),
         };
         let period = match grain {
@@ -131,6 +133,7 @@ fn scope_prefix(depth: StatsDepth, scope: &StatsScope, period: StatsPeriod) -> V
         StatsScope::Measure(id) => (Some(MEASURE as u8), id.as_str()),
         StatsScope::Segment(id) => (Some(SEGMENT as u8), id.as_str()),
         StatsScope::Policy(id) => (Some(POLICY as u8), id.as_str()),
+        StatsScope::Delivery(id) => (Some(DELIVERY as u8), id.as_str()),
     };
     key.extend(mark);
     put_text(&mut key, id);

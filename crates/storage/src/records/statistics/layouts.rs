@@ -1,6 +1,7 @@
 //! The binary layouts of statistics: their subjects, dimensions and amounts.
 
 use baton_model::tracking::OpenedBy;
+use baton_stats::delivery::DeliveryOutcome;
 use baton_stats::{
     AssignmentWeighting, AttributionModel, BucketBound, CounterKey, CounterKind, CounterValue, MailboxProvider,
     StatsScope, StatsSubject, VariantRef,
@@ -21,7 +22,10 @@ const WEIGHTED: u8 = 3;
 const BY_MAILBOX: u8 = 4;
 
 layout_struct!(StatsSubject { scope, version });
-layout_enum!(StatsScope { 0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id) });
+layout_enum!(StatsScope {
+    0 => Customers, 1 => Journey(id), 2 => Measure(id), 3 => Segment(id), 4 => Policy(id),
+    5 => Delivery(id),
+});
 layout_enum!(AssignmentWeighting {
     1 => Fit { number, group },
     2 => Trial { design, waived },
@@ -80,7 +84,10 @@ layout_enum!(CounterKind {
     36 => Opened(opener),
     37 => NotSentReplaced(reason),
     38 => NotSentCause(cause),
+    39 => Delivery { provider, start, outcome },
+    40 => Queued,
 });
+layout_enum!(DeliveryOutcome { 1 => Sent, 2 => Undelivered, 3 => Bounced, 4 => Complained, 5 => Delivered });
 
 impl Layout for CounterKey {
     fn put(&self, out: &mut Vec<u8>) {

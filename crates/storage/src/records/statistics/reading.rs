@@ -22,6 +22,8 @@ pub enum SubjectFilter<'w> {
     All,
     /// All versions of one scope.
     Only(&'w StatsScope),
+    /// The recent outcomes of every journey.
+    Deliveries,
 }
 
 /// Reads the statistics of one shard from a snapshot.
@@ -47,6 +49,7 @@ impl<'r> StatsReader<'r> {
         for ((subject, _), increment) in &self.journal.0 {
             let is_wanted = match filter {
                 SubjectFilter::All => true,
+                SubjectFilter::Deliveries => matches!(subject.scope, StatsScope::Delivery(_)),
                 SubjectFilter::Only(scope) => subject.scope == *scope,
             };
             if is_wanted {

@@ -266,6 +266,8 @@ impl Fixture {
                 at: self.at,
                 detail: String::new(),
                 attempted: true,
+                provider: String::new(),
+                is_suspected: false,
             },
             10 => CustomerCommand::Pause(SendingPause { by, reason: "asked".to_owned(), since: self.at, until: None }),
             _ => CustomerCommand::Resume { by, reason: "back".to_owned() },

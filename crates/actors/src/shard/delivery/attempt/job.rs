@@ -190,14 +190,6 @@ impl AttemptJob {
         library.load(permit.version).ok()?.cloned()
     }
 
-    /// Returns how long the message may wait at its provider. It is a duration, because the permit's time is that of
-    /// the test clock, if there is one.
-    fn lifetime(&self, permit: &DeliveryPermit) -> Option<Duration> {
-        let deadline =
-            self.definitions(permit)?.journeys.get(&permit.journey)?.max_defer.after(permit.at, &permit.zone);
-        deadline.duration_since(permit.at).try_into().ok()
-    }
-
     /// Returns the inputs of the last checks before the provider is called, such as the suppression list.
     fn screening(&self, permit: &DeliveryPermit) -> ScreeningInput {
         let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permit;
@@ -239,7 +231,8 @@ impl AttemptJob {
         let journey = Some(permit.journey.clone());
         let device = permit.device.take();
         let tracking = permit.tracking.take();
-        let lifetime = self.lifetime(&permit);
+        // The permit's times are those of the test clock, if there is one.
+        let lifetime = permit.deadline.map(|deadline| deadline.duration_since(permit.at));
         let rendered = if let Some(HttpCall { method, url, headers, body }) = permit.call.take() {
             Ok(RenderedMessage::Request(ServiceRequest { method, url, headers, body }))
         } else {
@@ -330,14 +323,16 @@ impl AttemptJob {
 }
 
 fn route(permit: &DeliveryPermit) -> DeliveryRoute {
-    let DeliveryPermit { category, channel, providers, device, .. } = permit;
+    let DeliveryPermit { category, channel, journey, providers, device, .. } = permit;
     let platform = device.as_ref().map(|device| device.kind.clone());
     DeliveryRoute {
         category: *category,
         channel: channel.clone(),
+        journey: Some(journey.clone()),
         providers: providers.clone(),
         platform,
         was_rejected_temporarily: true,
+        avoided: None,
     }
 }
 
@@ -366,6 +361,7 @@ fn attempt_result(result: courier::AttemptReport) -> AttemptResult {
     let called_provider = result.provider.clone().filter(|_| was_called).unwrap_or_default();
     let mut provider_reply = ProviderReply { provider: called_provider, ..ProviderReply::default() };
     let mut retry_after = None;
+    let is_timeout = matches!(result.outcome, ProviderOutcome::TimedOut { .. });
     let outcome = match result.outcome {
         ProviderOutcome::Accepted { provider_message_id } => {
             provider_reply.response = provider_message_id.unwrap_or_default();
@@ -382,7 +378,9 @@ fn attempt_result(result: courier::AttemptReport) -> AttemptResult {
         }
         ProviderOutcome::OptedOut { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unsubscribed, reason)),
         ProviderOutcome::Postponed { reason } => AttemptOutcome::Failed(provider_reason(reason)),
-        ProviderOutcome::Unknown { reason } => AttemptOutcome::Unknown(provider_reason(reason)),
+        ProviderOutcome::Unknown { reason } | ProviderOutcome::TimedOut { reason } => {
+            AttemptOutcome::Unknown(provider_reason(reason))
+        }
         ProviderOutcome::RetryLater { reason, after } => {
             retry_after = after;
             AttemptOutcome::Failed(provider_reason(reason))
@@ -397,7 +395,7 @@ fn attempt_result(result: courier::AttemptReport) -> AttemptResult {
         }
         ProviderOutcome::AccountProblem { reason } => AttemptOutcome::NotAttempted(provider_reason(reason)),
     };
-    AttemptResult { outcome, provider_reply, provider: result.provider, retry_after }
+    AttemptResult { outcome, provider_reply, provider: result.provider, retry_after, is_timeout }
 }
 
 fn provider_reason(reason: String) -> Reason {

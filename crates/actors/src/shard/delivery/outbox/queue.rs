@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use baton_model::ids::SendId;
 use baton_model::queue::DeliveryRoute;
+use baton_model::send::Category;
 use baton_ports::clock::MachineTime;
 use jiff::Timestamp;
 
@@ -18,8 +19,8 @@ use crate::stall::StallTimer;
 #[derive(Default)]
 pub(super) struct OutboxQueue {
     ready: VecDeque<WaitingSend>,
-    /// The sends of each route by release number, each with the deadline after which it expires. No lane is empty.
-    lanes: BTreeMap<DeliveryRoute, BTreeMap<u64, (WaitingSend, Timestamp)>>,
+    /// No lane is empty.
+    lanes: BTreeMap<DeliveryRoute, Lane>,
     /// A lower bound of the deadlines in `lanes`.
     first_deadline: Option<Timestamp>,
     retries: BTreeMap<(MachineTime, SendId), WaitingSend>,
@@ -28,6 +29,24 @@ pub(super) struct OutboxQueue {
     release_numbers: BTreeMap<SendId, u64>,
     releases: u64,
     pub(super) stall: StallTimer,
+}
+
+/// The sends of one route.
+#[derive(Default)]
+struct Lane {
+    /// By release number, each with the deadline after which it expires.
+    sends: BTreeMap<u64, (WaitingSend, Timestamp)>,
+    /// No send with a lower release number is fresh.
+    fresh_from: u64,
+}
+
+impl Lane {
+    /// Takes the oldest fresh send.
+    fn pop_fresh(&mut self, now: MachineTime) -> Option<(WaitingSend, Timestamp)> {
+        let fresh = self.sends.range(self.fresh_from..).find(|(_, (waiting, _))| waiting.is_fresh(now));
+        self.fresh_from = *fresh.or(self.sends.last_key_value())?.0;
+        fresh.is_some().then_some(self.fresh_from).and_then(|number| self.sends.remove(&number))
+    }
 }
 
 impl OutboxQueue {
@@ -46,8 +65,8 @@ impl OutboxQueue {
         if let Some(release) = self.release_numbers.remove(&send) {
             self.stall.record_progress();
             self.lanes.retain(|_, lane| {
-                lane.remove(&release);
-                !lane.is_empty()
+                lane.sends.remove(&release);
+                !lane.sends.is_empty()
             });
         }
     }
@@ -57,28 +76,45 @@ impl OutboxQueue {
         if let Some(release) = self.release_numbers.get(&waiting.send) {
             waiting.release_number = *release;
             self.first_deadline = Some(self.first_deadline.map_or(deadline, |first| first.min(deadline)));
-            self.lanes.entry(route).or_default().insert(*release, (waiting, deadline));
+            self.lanes.entry(route).or_default().sends.insert(*release, (waiting, deadline));
         }
     }
 
     /// Returns the route, first send and length of each lane.
     pub(super) fn lanes(&self) -> impl Iterator<Item = (&DeliveryRoute, &WaitingSend, usize)> {
-        self.lanes.iter().filter_map(|(route, lane)| Some((route, &lane.first_key_value()?.1.0, lane.len())))
+        self.lanes
+            .iter()
+            .filter_map(|(route, lane)| Some((route, &lane.sends.first_key_value()?.1.0, lane.sends.len())))
     }
 
     /// Returns the number of sends in a lane.
     pub(super) fn lane_len(&self, route: &DeliveryRoute) -> usize {
-        self.lanes.get(route).map_or(0, BTreeMap::len)
+        self.lanes.get(route).map_or(0, |lane| lane.sends.len())
     }
 
-    /// Takes the first send of a lane.
-    pub(super) fn pop_from_lane(&mut self, route: &DeliveryRoute) -> Option<WaitingSend> {
+    /// Takes the first send of a lane, unless a fresh one may pass it.
+    pub(super) fn pop_from_lane(&mut self, route: &DeliveryRoute, now: MachineTime) -> Option<WaitingSend> {
         let lane = self.lanes.get_mut(route)?;
-        let (_, (waiting, _)) = lane.pop_first()?;
-        if lane.is_empty() {
+        let fresh = if route.category == Category::Transactional { lane.pop_fresh(now) } else { None };
+        let (waiting, _) = fresh.or_else(|| Some(lane.sends.pop_first()?.1))?;
+        if lane.sends.is_empty() {
             self.lanes.remove(route);
         }
         Some(waiting)
+    }
+
+    /// Forgets up to `count` of the last sends of the longest lane, except those that are fresh or have been attempted.
+    /// Returns their number.
+    pub(super) fn evict(&mut self, count: usize, now: MachineTime) -> usize {
+        let Some(lane) = self.lanes.values_mut().max_by_key(|lane| lane.sends.len()) else { return 0 };
+        let behind_first = lane.sends.values().skip(1).rev().map(|(waiting, _)| waiting);
+        let evictable = behind_first.filter(|waiting| !waiting.is_fresh(now) && waiting.attempts == 0);
+        let evicted: Vec<_> = evictable.map(|waiting| (waiting.send, waiting.release_number)).take(count).collect();
+        for (send, number) in &evicted {
+            lane.sends.remove(number);
+            self.release_numbers.remove(send);
+        }
+        evicted.len()
     }
 
     /// Moves the sends whose deadline is before `now` from their lanes back to `ready`.
@@ -87,10 +123,12 @@ impl OutboxQueue {
             return;
         }
         self.lanes.retain(|_, lane| {
-            self.ready.extend(lane.extract_if(.., |_, (_, deadline)| *deadline < now).map(|(_, (waiting, _))| waiting));
-            !lane.is_empty()
+            let expired = lane.sends.extract_if(.., |_, (_, deadline)| *deadline < now);
+            self.ready.extend(expired.map(|(_, (waiting, _))| waiting));
+            !lane.sends.is_empty()
         });
-        self.first_deadline = self.lanes.values().flat_map(BTreeMap::values).map(|(_, deadline)| *deadline).min();
+        self.first_deadline =
+            self.lanes.values().flat_map(|lane| lane.sends.values()).map(|(_, deadline)| *deadline).min();
     }
 
     /// Takes the next send to attempt. Retries that are due at `now` come first.

@@ -155,3 +155,45 @@ fn a_send_that_is_released_again_is_queued_once() {
     outbox.retry_at(waiting(1), at(2));
     check_next(&mut outbox, 2, &[1]);
 }
+
+fn route(queue: &QueueId) -> DeliveryRoute {
+    DeliveryRoute { category: category(queue), ..DeliveryRoute::urgent("email".parse().unwrap(), Vec::new()) }
+}
+
+/// Releases sends at `second` that no provider admits.
+fn release_to_lane(outbox: &mut Outbox, queue: &QueueId, second: u64, sends: std::ops::RangeInclusive<u128>) {
+    for send in sends {
+        let plan = DeliveryPlan { route: route(queue), deadline: Timestamp::MAX, lacks_items: false };
+        outbox.release_to_lane(queue.clone(), WaitingSend { since: at(second), is_new: true, ..waiting(send) }, plan);
+        outbox.evict_surplus(at(second));
+    }
+}
+
+fn drain_lane(outbox: &mut Outbox, queue: &QueueId, second: u64) -> Vec<u128> {
+    std::iter::from_fn(|| outbox.pop_from_lane(queue, &route(queue), at(second)))
+        .map(|waiting| waiting.send.0)
+        .collect()
+}
+
+#[test]
+fn only_fresh_transactional_sends_pass_a_backlog() {
+    for (queue, expected) in [(receipts(), [3, 4, 1, 2]), (offers(), [1, 2, 3, 4])] {
+        let mut outbox = outbox(&[]);
+        release_to_lane(&mut outbox, &queue, 0, 1..=2);
+        release_to_lane(&mut outbox, &queue, 60, 3..=4);
+        assert_eq!(drain_lane(&mut outbox, &queue, 61), expected);
+    }
+}
+
+#[test]
+fn a_backlog_on_disk_is_counted_and_delays_no_fresh_send() {
+    let mut outbox = outbox(&[]);
+    release_to_lane(&mut outbox, &receipts(), 0, 1..=20);
+    outbox.evict_surplus(at(60));
+    release_to_lane(&mut outbox, &receipts(), 60, 21..=21);
+    let obstacle = |_: &DeliveryRoute| AdmissionBlocker { provider: Some("relay".to_owned()), reason: String::new() };
+    assert_eq!((outbox.len(), outbox.waiting_groups(at(60), obstacle)[0].sends), (21, 21));
+    assert_eq!(drain_lane(&mut outbox, &receipts(), 60), [21, 1, 2, 3]);
+    outbox.set_row_counts([(receipts(), 15)].into());
+    assert_eq!(outbox.len(), 15, "six were withdrawn on disk");
+}
