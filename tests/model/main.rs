@@ -9,6 +9,7 @@ mod known_faults;
 mod model;
 mod node;
 mod operation;
+mod outages;
 mod outbox;
 mod runner;
 mod script;
@@ -37,11 +38,7 @@ const SEED: u64 = 51;
 async fn generated_histories_agree_with_the_model() {
     let wanted_faults = env::var("BATON_MODEL_FAULTS").unwrap_or_default();
     let avoided = KnownFault::all_except(&wanted_faults);
-    let seconds = env::var("BATON_MODEL_SECONDS").map_or(0, |seconds| seconds.parse().unwrap());
-    let end = Instant::now() + Duration::from_secs(seconds);
-    let default_seed = if seconds == 0 { SEED } else { seed_of_commit() };
-    let first_seed = env::var("BATON_SEED").map_or(default_seed, |seed| seed.parse().unwrap());
-    for seed in first_seed.. {
+    for seed in seeds() {
         let faults =
             if wanted_faults.is_empty() { String::new() } else { format!(" BATON_MODEL_FAULTS={wanted_faults}") };
         let replay = format!("to repeat this run: BATON_SEED={seed}{faults} cargo xtask test generated_histories");
@@ -57,9 +54,14 @@ async fn generated_histories_agree_with_the_model() {
             let shrunk = shrinker::shrink(shortest, &avoided).await;
             panic!("Baton and the model differ after this script:{}\n\n{replay}", describe(&[shrunk]));
         }
-        if Instant::now() >= end {
-            break;
-        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receipts_agree_with_the_model_through_outages() {
+    for seed in seeds() {
+        println!("to repeat this run: BATON_SEED={seed} cargo xtask test through_outages");
+        Box::pin(outages::run(seed)).await;
     }
 }
 
@@ -70,6 +72,15 @@ async fn saved_histories_agree_with_the_model() {
     assert!(flaws.is_empty(), "these scripts cannot be tests:\n{}", flaws.join("\n"));
     let failures = runner::run(scripts).await;
     assert!(failures.is_empty(), "Baton and the model differ after these scripts:{}", describe(&failures));
+}
+
+/// Returns one seed, and further ones until `BATON_MODEL_SECONDS` have passed.
+fn seeds() -> impl Iterator<Item = u64> {
+    let seconds = env::var("BATON_MODEL_SECONDS").map_or(0, |seconds| seconds.parse().unwrap());
+    let end = Instant::now() + Duration::from_secs(seconds);
+    let default_seed = if seconds == 0 { SEED } else { seed_of_commit() };
+    let first = env::var("BATON_SEED").map_or(default_seed, |seed| seed.parse().unwrap());
+    (first..).take_while(move |seed| *seed == first || Instant::now() < end)
 }
 
 /// Each commit explores other histories, and has the same result on every machine. Without Git, the seed is constant.
