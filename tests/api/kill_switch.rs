@@ -103,6 +103,8 @@ async fn a_switch_without_a_duration_holds_until_it_is_turned_off() {
     let timed = TestCaller::new(node.endpoint().to_owned());
     let refusal = timed.try_run("cluster kill-switch --channel app --reason test --for 1h --by ben").await.unwrap_err();
     assert!(refusal.contains("paused by ada until it is resumed"), "{refusal}");
+    run("cluster kill-switch --everything --reason move --for 2d --by ada").await;
+    assert!(timed.try_run("cluster kill-switch --everything --reason test --for 1h --by ben").await.is_err());
     accepted(node.connection(), vec![track("ana", "asked", "Asked", &json!({}))]).await;
     let to = Some(baton_wire::instant::to_pb("2026-02-20T12:00:00Z".parse().unwrap()));
     let request = admin::AdvanceClockRequest { to, settle: false, by: "ada".to_owned() };

@@ -43,6 +43,7 @@ pub(crate) fn decision_settings(
         history_retention: days(cluster.history_days),
         records_retention: days(cluster.records_days),
         lifted_kill_switches: topology.kill_switches.lifted.clone(),
+        cleared_kill_switches: topology.kill_switches.cleared.clone(),
         lineage: restoration.map(|restoration| restoration.lineage),
         releases: restoration.map(|restoration| restoration.releases.clone()).unwrap_or_default(),
         catch_up: restoration.and_then(|restoration| restoration.catch_up),

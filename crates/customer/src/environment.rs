@@ -8,6 +8,7 @@ use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::format::DataFormat;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
+use baton_model::kill_switch::KillSwitchScope;
 use baton_model::kill_switch::{KillSwitch, LiftedSwitch};
 use baton_model::profile::SendingPause;
 use baton_model::text_id::{ChannelId, JourneyId};
@@ -53,6 +54,8 @@ pub struct DecisionSettings {
     /// The kill switches that were turned off early. Customers who wait for them need a
     /// [`CustomerCommand::Unhold`](crate::CustomerCommand::Unhold).
     pub lifted_kill_switches: Vec<LiftedSwitch>,
+    /// When each automatic kill switch last ended.
+    pub cleared_kill_switches: BTreeMap<KillSwitchScope, Timestamp>,
     /// The cluster whose send ids this one continues, if it was restored.
     pub lineage: Option<ClusterId>,
     /// The releases after the restores that have led to this cluster.
@@ -94,6 +97,7 @@ impl Default for DecisionSettings {
             journey_pauses: BTreeMap::new(),
             channel_pauses: BTreeMap::new(),
             lifted_kill_switches: Vec::new(),
+            cleared_kill_switches: BTreeMap::new(),
             lineage: None,
             releases: Vec::new(),
             unadopted_version: DefinitionsVersion(0),

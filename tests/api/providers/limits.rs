@@ -120,8 +120,8 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
     fixture.trigger("c0", "receipt").await;
     fixture.trigger("c1", "receipt").await;
     vonage.wait_for_requests().await;
-    fixture.send("c2", "twilio").await;
-    assert!(!twilio.take_requests().is_empty(), "another journey keeps its provider");
+    fixture.add_customer("other", twilio, &json!({})).await;
+    assert_eq!(fixture.send("other", "twilio").await.attempts[0].provider, "twilio", "another journey keeps it");
 
     let advance = async |to: &str| {
         let request = json!({"to": to, "by": "test"}).to_string();
@@ -132,8 +132,7 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
         // The clock stands still, so a customer's second message would not be listed as the newest.
         let customer = unique_id();
         fixture.add_customer(&customer, twilio, &json!({})).await;
-        let message = fixture.send(&customer, "receipt").await;
-        twilio.take_requests().pop().map(|_| message)
+        Some(fixture.send(&customer, "receipt").await).filter(|message| message.attempts[0].provider == "twilio")
     };
     let lost = eventually("a probe", probe).await;
     vonage.take_requests();
@@ -142,6 +141,62 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
     advance("2026-01-05T09:00:40Z").await;
     report(&fixture, &eventually("another probe", probe).await, "DELIVERED").await;
     eventually("the end of the stop", async || fixture.operator.try_run("cluster health").await.ok()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_survives_a_merge_and_a_late_report_and_can_begin_again() {
+    let accounts = [FakeAccount::start("twilio").await, FakeAccount::start("vonage").await];
+    let [twilio, vonage] = &accounts;
+    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    fixture.operator.apply(RECEIPT).await;
+    let lose = async |message: &pb::Message, detail: &str| {
+        let report = json!({"customer_id": message.customer_id, "message_id": message.id,
+            "outcome": "MESSAGE_OUTCOME_UNDELIVERED", "detail": detail});
+        let reply = fixture.operator.post("/baton.v1.MessageService/ReportOutcome", &report.to_string()).await;
+        assert_eq!(reply.status, 200);
+    };
+    let outage = async || {
+        let mut sent = Vec::new();
+        for customer in (0..20).map(|number| format!("c{number}")) {
+            fixture.add_customer(&customer, twilio, &json!({})).await;
+            sent.push([fixture.send(&customer, "receipt").await, fixture.send(&customer, "vonage").await]);
+        }
+        for [receipt, _] in &sent {
+            lose(receipt, "account locked").await;
+        }
+        lose(&sent[19][1], "another journey").await;
+        let health = eventually("the stop", async || fixture.operator.try_run("cluster health").await.err()).await;
+        assert!(health.contains("account locked"), "{health}");
+        twilio.take_requests();
+    };
+    let probe = async || {
+        let customer = unique_id();
+        fixture.add_customer(&customer, twilio, &json!({})).await;
+        let message = fixture.send(&customer, "receipt").await;
+        vonage.take_requests();
+        twilio.take_requests().pop().map(|_| message)
+    };
+    outage().await;
+    let merged = eventually("a probe", probe).await;
+    fixture.add_customer("primary", twilio, &json!({})).await;
+    fixture.operator.run(&format!("customer merge {} primary --reason same", merged.customer_id)).await;
+    let has_moved = async || fixture.operator.try_run(&format!("message show primary {}", merged.id)).await.ok();
+    eventually("the merge", has_moved).await;
+    lose(&merged, "account locked").await;
+    let is_resent = async |customer: &str, probe: &pb::Message| {
+        eventually("the resend", async || Some(fixture.newest(customer).await).filter(|it| it.resend_of == probe.id))
+            .await
+    };
+    is_resent("primary", &merged).await;
+
+    let late = eventually("another probe", probe).await;
+    fixture.operator.run("cluster kill-switch --journey receipt --off").await;
+    lose(&late, "account locked").await;
+    is_resent(&late.customer_id, &late).await;
+
+    // Messages count again from the next bucket of ten seconds.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    outage().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -118,9 +118,10 @@ impl MessageService {
                 self.suppress_reported(&profile, &record, &report).await? != Some(SuppressionScope::Everything);
         }
         let at = at.unwrap_or_else(|| self.clock.now());
-        let provider = provider.unwrap_or_default();
-        let is_lost_probe =
-            status == MessageStatus::Undelivered && stops.iter().any(|stop| is_probe(&record, &provider, stop));
+        let probed = self.probed_providers(&record, &stops);
+        // After a merge, the attempts are in the history of the other id.
+        let provider = provider.or_else(|| probed.first().cloned().filter(|_| is_failure)).unwrap_or_default();
+        let is_lost_probe = status == MessageStatus::Undelivered && probed.contains(&provider);
         let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, is_suspected };
         self.customers.execute(customer, command).await?;
         if is_lost_probe && record.kind.category != Category::Marketing {
@@ -138,6 +139,20 @@ impl MessageService {
         switches
     }
 
+    /// Returns the providers at which the message would have been a probe. Its report can arrive after the switch has
+    /// ended, and it is then no longer known when that began.
+    fn probed_providers(&self, send: &OutboundMessage, stops: &[KillSwitch]) -> Vec<String> {
+        let Some(sent_at) = send.counted_at() else { return Vec::new() };
+        let topology = self.system.topology();
+        let on = stops.iter().filter(|stop| sent_at > stop.hold.since).map(|stop| &stop.scope);
+        let ended = topology.kill_switches.cleared.iter().filter(|(_, at)| sent_at < **at).map(|(scope, _)| scope);
+        let provider = |scope: &KillSwitchScope| match scope {
+            KillSwitchScope::Delivery { journey, provider } if *journey == send.kind.journey => provider.clone(),
+            _ => None,
+        };
+        on.chain(ended).filter_map(provider).collect()
+    }
+
     /// Whether the customer's recent history has a click on exactly this URL. Statistics know only its masked name,
     /// which the links to different products can share.
     async fn has_click(&self, report: &OutcomeReport) -> Result<bool, QueryError> {
@@ -151,12 +166,6 @@ impl MessageService {
         });
         search.await
     }
-}
-
-/// Whether the message went to a provider that the switch had already stopped.
-fn is_probe(send: &OutboundMessage, provider: &str, stop: &KillSwitch) -> bool {
-    matches!(&stop.scope, KillSwitchScope::Delivery { provider: Some(stopped), .. } if stopped == provider)
-        && send.counted_at().is_some_and(|sent_at| sent_at > stop.hold.since)
 }
 
 pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> Result<OutcomeReport, RequestError> {

@@ -14,7 +14,7 @@ use baton_providers::ProviderCourier;
 use baton_rpc::status::RpcError;
 use baton_stats::delivery::DeliveryOutcome;
 use baton_stats::{CounterKind, StatsDepth, StatsScope};
-use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter, inputs};
+use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter, inputs, load_customer_lazily};
 use baton_wire::pb::peer::v1 as pb;
 use baton_worker::customers::LocalCustomers;
 
@@ -93,7 +93,7 @@ fn read_shard(records: &dyn Records, with_reasons: bool) -> Result<Vec<pb::Outco
             if let Some(customer) =
                 amount.last_customer.filter(|_| with_reasons && !explained.contains(&bucket.provider))
             {
-                bucket.reason = last_failure(records, &customer)?;
+                bucket.reason = last_failure(records, &customer, &bucket)?;
                 explained.push(bucket.provider.clone());
             }
             buckets.push(bucket);
@@ -102,11 +102,24 @@ fn read_shard(records: &dyn Records, with_reasons: bool) -> Result<Vec<pb::Outco
     Ok(buckets)
 }
 
-/// Returns the provider's words about the customer's last undelivered message, or nothing if they are not found.
-fn last_failure(records: &dyn Records, customer: &CustomerId) -> Result<String, ReadRowError> {
-    let detail = inputs(records, customer, u64::MAX, INPUTS_MAX)?.into_iter().find_map(|row| match row.input {
-        HistoryInput::Report { status: MessageStatus::Undelivered, detail, .. } => Some(detail),
-        HistoryInput::Attempted { outcome: AttemptOutcome::Refused(reason), .. } => Some(reason.detail),
+/// Returns the provider's words about the customer's last undelivered message in a bucket's journey, or nothing if they
+/// are not found.
+fn last_failure(records: &dyn Records, id: &CustomerId, bucket: &pb::OutcomeBucket) -> Result<String, ReadRowError> {
+    let Some(customer) = load_customer_lazily(records, id)? else { return Ok(String::new()) };
+    let is_counted = |send| {
+        let message = customer.sections().ledger.get(send);
+        message
+            .is_some_and(|it| it.kind.journey.as_str() == bucket.journey && it.kind.channel.as_str() == bucket.channel)
+    };
+    let detail = inputs(records, id, u64::MAX, INPUTS_MAX)?.into_iter().find_map(|row| match row.input {
+        HistoryInput::Report { send, status: MessageStatus::Undelivered, detail, .. } if is_counted(send) => {
+            Some(detail)
+        }
+        HistoryInput::Attempted { send, outcome: AttemptOutcome::Refused(reason), provider_reply, .. }
+            if is_counted(send) && provider_reply.provider == bucket.provider =>
+        {
+            Some(reason.detail)
+        }
         _ => None,
     });
     Ok(redacted(&detail.unwrap_or_default()))

@@ -53,13 +53,14 @@ impl ClusterService {
                 return Err(ClusterError::Refused { reason });
             }
             if let Some((new, old)) = hold.as_ref().zip(placing.kill_switch(&scope, now).map(|switch| &switch.hold))
-                && new.until.is_some()
-                && old.until.is_none()
+                && new.until.is_some_and(|until| old.is_active(until))
                 && new.by != old.by
             {
                 let by = &old.by;
+                let until = old.until.map_or_else(|| "it is resumed".to_owned(), |until| format!("{until:.0}"));
                 let reason = format!(
-                    "{scope} is paused by {by} until it is resumed, and a duration would end that pause: omit `--for`, or turn the kill switch off first"
+                    "{scope} is already paused by {by} until {until}, which is longer: to shorten that pause, turn the \
+                     kill switch off first"
                 );
                 return Err(ClusterError::Refused { reason });
             }

@@ -53,6 +53,14 @@ impl TopologyUpdate {
                 self.set_kill_switch(scope, Some(pause.clone()), now);
             }
         }
+        // The restored statistics still have the failures behind the switches that had ended.
+        if !backed_up.cleared.is_empty() {
+            let mut switches = self.topology.kill_switches.clone();
+            for (scope, at) in backed_up.cleared {
+                switches.cleared.entry(scope).or_insert(at);
+            }
+            self.put_kill_switches(switches);
+        }
         // The catch-up must not drop messages that the old cluster had paused, even if the switch has expired or is off
         // here.
         let Some(catch_up) = self.topology.catch_up() else { return };

@@ -5,6 +5,7 @@
 
 use baton_model::audit::AuditChange;
 use baton_model::ids::ClusterId;
+use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::observed::RaftGroup;
 use baton_placement::plan::PlanScope;
@@ -499,4 +500,13 @@ fn a_plan_that_was_shown_is_applied_although_planning_again_would_differ() {
     update.observed.unreachable.clear();
     assert_refused(update.apply_plan(version, None, "ada"), "create a new plan");
     assert_eq!(update.apply_plan(version, Some(shown), "ada").unwrap().len(), 1);
+}
+
+#[test]
+fn a_restore_remembers_which_automatic_kill_switches_had_ended() {
+    let mut update = cluster();
+    let scope = KillSwitchScope::Delivery { journey: "receipt".parse().unwrap(), provider: None };
+    let backed_up = KillSwitches { cleared: [(scope, Timestamp::UNIX_EPOCH)].into(), ..KillSwitches::default() };
+    update.restore_kill_switches(backed_up.clone(), Timestamp::UNIX_EPOCH);
+    assert_eq!(update.topology.kill_switches, backed_up);
 }

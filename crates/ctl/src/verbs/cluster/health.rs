@@ -120,7 +120,8 @@ pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Re
     }
     if let Some(count @ 1..) = unknown {
         lines.push(format!(
-            "messages with an unknown outcome today and yesterday: {count}; see `baton message list --state unknown`"
+            "messages with an unknown outcome today and yesterday: {count}; see `baton message list --state unknown`, \
+             and `--state dead` for those that timed out"
         ));
     }
     lines.extend(notes.iter().map(|note| format!("note: {note}")));

@@ -5,7 +5,7 @@ use baton_governance::AttemptOutcome;
 use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::kill_switch::OUTCOME_WINDOW;
+use baton_model::kill_switch::{KillSwitchScope, OUTCOME_WINDOW};
 use baton_model::reason::ReasonCode;
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_stats::delivery::{DeliveryOutcome, bucket_start};
@@ -53,14 +53,20 @@ impl Turn<'_> {
     }
 
     /// One full mailbox must not stop a journey, so only a customer's first failure in the window counts. A further one
-    /// says nothing about the provider, and its message is taken out of the counts.
+    /// says nothing about the provider, and its message is taken out of the counts. The end of a stop begins a new
+    /// window, because the earlier failures no longer count.
     fn count_failure(&mut self, send: &OutboundMessage, provider: &str, failure: DeliveryOutcome) {
+        let scope =
+            KillSwitchScope::Delivery { journey: send.kind.journey.clone(), provider: Some(provider.to_owned()) };
+        let cleared = self.environment.settings.cleared_kill_switches.get(&scope);
         let has_failed = |other: OutboundMessage| {
             let failures = [MessageStatus::Failed, MessageStatus::Undelivered, MessageStatus::Bounced];
             let mut times = failures.into_iter().filter_map(|status| other.reached_at(status));
             other.id != send.id
                 && (&other.kind.journey, &other.kind.channel) == (&send.kind.journey, &send.kind.channel)
-                && times.any(|at| self.at.duration_since(at) < OUTCOME_WINDOW)
+                && times.any(|at| {
+                    self.at.duration_since(at) < OUTCOME_WINDOW && cleared.is_none_or(|cleared| at > *cleared)
+                })
         };
         let is_repeat = self.state.ledger.sends().iter().any(has_failed);
         let (outcome, count) = if is_repeat { (DeliveryOutcome::Sent, -1) } else { (failure, 1) };
