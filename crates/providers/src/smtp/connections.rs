@@ -132,7 +132,9 @@ impl SmtpConnectionPool {
 
     /// Waits until a connection is idle, or until another may be opened.
     async fn next_lease(&self) -> (Lease<'_>, Option<SmtpSession>) {
-        let _turn = self.queue.lock().await;
+        // Without a limit nobody waits, and passing the turn between busy threads could outlast the deadline.
+        let is_limited = self.state().limit != usize::MAX;
+        let _turn = if is_limited { Some(self.queue.lock().await) } else { None };
         loop {
             let probe_at = {
                 let mut state = self.state();
