@@ -115,6 +115,8 @@ impl ShardActor {
     /// Ends the clock step, and reports to the caller whether it reached its target.
     pub(super) fn end_clock_step(&mut self, arrived: bool) {
         if let Some(step) = self.clock_step.take() {
+            // The caller may read the metrics next, to learn whether a merge has failed during the step.
+            self.publish_status();
             let _ = step.done.send(arrived);
         }
     }
