@@ -73,7 +73,7 @@ pub(crate) async fn all_nodes_are_upgraded_together() -> Result<String, Skipped>
     }
     cluster.node_mut(3).start().unwrap();
     cluster.wait_until_ready(START_MAX).await.unwrap();
-    check_cluster(&TestCaller::new(cluster.endpoints().join(",")), 10).await;
+    check_cluster(&TestCaller::new(cluster.endpoints().join(",")), 11).await;
     Ok(format!("{CUSTOMERS} customers and an opt-out are kept"))
 }
 

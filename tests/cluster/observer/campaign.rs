@@ -33,7 +33,7 @@ pub(super) const CAMPAIGN_MAX: Duration = Duration::from_mins(2);
 const DRAIN_MAX: Duration = Duration::from_mins(2);
 
 const DOCUMENTS: &str = "
-{kind: Channel, id: sms, type: sms, providers: [twilio]}
+{kind: Channel, id: sms, type: sms, providers: [twilio], at_most_once: true}
 ---
 {kind: Channel, id: email, type: email, providers: [relay], at_most_once: true}
 ---

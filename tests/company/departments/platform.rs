@@ -41,7 +41,7 @@ pub(crate) async fn do_the_chores(company: &Company) {
     let drill = json!({"channel": "sms", "reason": "a drill", "duration_ms": 60_000});
     company.act("ClusterService/SetKillSwitch", drill).await;
     let health = company.cli.run("cluster health --wait=1m").await;
-    assert!(health.contains("the kill switch for channel sms expires in 1m"), "{health}");
+    assert!(health.contains("channel sms is paused by mara until"), "{health}");
     for (method, request) in [
         ("RenewJoinToken", json!({})),
         ("SetKillSwitch", json!({"channel": "sms", "off": true})),

@@ -57,7 +57,7 @@ pub(crate) async fn it_is_read() -> Result<String, Skipped> {
     servers.run_queue_until(|| servers.files().len() == earlier + 3).await;
     let has_both = |listed: &String| listed.contains("gone@") && listed.contains("lost@");
     eventually("the dead addresses", async || Some(caller.run("suppression list").await).filter(has_both)).await;
-    assert_eq!(send_news(&caller, "2").await, ["accepted", "accepted", "accepted", "dropped", "dropped"]);
+    assert_eq!(send_news(&caller, "2").await, ["accepted", "accepted", "accepted", "failed", "failed"]);
 
     let newsletter = servers.message_ids("ada").remove(0);
     for number in 0..REPLIES {

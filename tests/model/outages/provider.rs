@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tests::fake_http::{FakeHttpServer, FakeResponse};
@@ -22,6 +22,8 @@ pub(super) enum Mood {
     /// It refuses every fifth order.
     Picky,
 }
+
+const BAD_MOOD_MAX: Duration = Duration::from_secs(15);
 
 /// What one request has led to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +47,8 @@ struct State {
     mood: Mood,
     /// The orders that were requested in this mood.
     requests: Vec<usize>,
+    /// When the first of them arrived.
+    first_request_at: Option<Instant>,
     ledger: BTreeMap<usize, Vec<Fate>>,
 }
 
@@ -78,13 +82,16 @@ impl Provider {
         let mut state = self.state.lock().unwrap();
         state.mood = mood;
         state.requests.clear();
+        state.first_request_at = None;
     }
 
-    /// Whether the mood has lasted long enough. A stalling provider must have got one order twice, and a used-up quota
-    /// must have refused enough for a hold. The circuit breaker lets one request through every ten seconds.
+    /// Whether the mood has lasted long enough. A stalling provider should get one order twice, and a used-up quota
+    /// should refuse enough for a hold. A bad mood also ends after [`BAD_MOOD_MAX`], because a circuit breaker or a
+    /// stop lets only a few requests through in a minute.
     pub fn has_shown_mood(&self) -> bool {
         let state = self.state.lock().unwrap();
         match state.mood {
+            mood if mood != Mood::Up && state.first_request_at.is_some_and(|at| at.elapsed() > BAD_MOOD_MAX) => true,
             Mood::Stalling => state.requests.split_last().is_some_and(|(last, earlier)| earlier.contains(last)),
             Mood::OutOfQuota | Mood::Picky | Mood::Up => state.requests.len() > 10,
             Mood::Unavailable | Mood::Failing => !state.requests.is_empty(),
@@ -114,6 +121,7 @@ impl State {
             Mood::Up | Mood::Picky => (Fate::Accepted, 201, json!({"sid": "SM1"})),
         };
         self.requests.push(order);
+        self.first_request_at.get_or_insert_with(Instant::now);
         self.ledger.entry(order).or_default().push(fate);
         let delay = if fate == Fate::DeliveredLate { Duration::from_mins(1) } else { Duration::ZERO };
         FakeResponse { delay, status, body: body.to_string(), ..FakeResponse::default() }
