@@ -4,7 +4,6 @@
 # this provider's webhook URL, followed by `?password=` and the value of `webhook_password`.
 channel: sms
 needs: [api_key, from]
-needs_country_code: true
 request:
   post: https://api.infobip.com/sms/3/messages
   auth: {header: {name: Authorization, prefix: "App ", value: api_key}}

@@ -5,7 +5,6 @@
 channel: voice
 needs: [account, token, from]
 optional: {language: en-US, voice: Polly.Joanna}
-needs_country_code: true
 request:
   post: "https://api.twilio.com/2010-04-01/Accounts/{{ account }}/Calls.json"
   auth: {basic: [account, token]}

@@ -23,8 +23,7 @@ request:
     StatusCallback: "{{ callback }}#rc=3&rp=all"
 answers:
   - {when: "status in [200, 201]", accepted: body.sid}
-  # A number without `+` is not marked as invalid, because it may only be missing its country code.
-  - {when: "body.code in [21211, 21614] && to.startsWith('+')", address_is_bad: body.message}
+  - {when: "body.code in [21211, 21614]", address_is_bad: body.message}
   - {when: body.code == 21610, opted_out: body.message}
   - {when: "status in [401, 403, 404] || body.code in [20005, 21212, 21603, 21609, 21660, 21661, 21664, 21666, 21667, 21701]", our_fault: body.message}
   # For a short code or a sender name, 21659 may depend on the recipient's country. 21606 may depend on it for any

@@ -4,7 +4,6 @@
 # HMAC-SHA256 and set `webhook_secret`, or append `?password=` and the value of `webhook_password` to the URL.
 channel: sms
 needs: [api_key, api_secret, from]
-needs_country_code: true
 request:
   post: https://rest.nexmo.com/sms/json
   auth: {basic: [api_key, api_secret]}

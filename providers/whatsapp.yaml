@@ -8,7 +8,6 @@
 channel: whatsapp
 needs: [phone_number_id, token]
 optional: {version: v23.0}
-needs_country_code: true
 request:
   post: "https://graph.facebook.com/{{ version }}/{{ phone_number_id }}/messages"
   auth: {bearer: token}

@@ -7,7 +7,7 @@ use std::time::Duration;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{ScreeningRefusal, SuppressionError, SuppressionList};
 use baton_model::queue::DeliveryRoute;
-use baton_model::reason::Reason;
+use baton_model::reason::{Reason, ReasonCode};
 use baton_model::suppression::{
     CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
 };
@@ -24,6 +24,10 @@ use tokio::time::timeout;
 use crate::links::MessageLinks;
 use crate::provider_health::ProviderHealth;
 use crate::tracked_links::track;
+
+/// A provider would guess the country of such a number, and might reach a stranger.
+const NO_COUNTRY_CODE: &str = "the phone number has no country code: store the number with `+`, or set the trait \
+    `address.country` or `delivery.default_country`";
 
 /// Makes the final checks in front of a node's providers. Clones share their state.
 #[derive(Clone)]
@@ -135,7 +139,7 @@ impl ProviderAdmission for NodeAdmission {
                 Err(ScreeningRefusal::Never(reason)) => return Err(reason),
             }
             if address.as_ref().is_some_and(is_national) {
-                parts.providers.national_numbers.record(parts.providers.clock.machine_now());
+                return Err(Reason::new(ReasonCode::Provider, NO_COUNTRY_CODE));
             }
             let send = delivery.send_id;
             let token = delivery.device.as_ref().map(|_| delivery.message.to().to_owned());

@@ -95,7 +95,7 @@ impl RecipeCompiler<'_> {
     fn recipe(&mut self, mut document: RecipeDocument) -> Option<Recipe> {
         let (field, main) = self.main_request(&mut document)?;
         let channel = document.channel.unwrap_or(ChannelKind::Webhook);
-        let RecipeDocument { needs_country_code, ref platforms, ref hosts, .. } = document;
+        let RecipeDocument { ref platforms, ref hosts, .. } = document;
         let message_variables =
             document.channel.map_or(LIST_VARIABLES.to_vec(), |channel| variables(channel).collect());
         let (mut keys, mut secrets) = self.keys(&document, field, &main, &message_variables);
@@ -147,7 +147,7 @@ impl RecipeCompiler<'_> {
             list,
             is_idempotent,
             idempotency_window,
-            needs_country_code,
+
             reserved_data: document.reserved_data,
             platforms: platforms.clone(),
             hosts: hosts.clone(),

@@ -26,8 +26,7 @@ pub(crate) struct RecipeDocument {
     /// A boolean, or how long the provider keeps a key.
     #[serde(default)]
     pub idempotent: Value,
-    #[serde(default)]
-    pub needs_country_code: bool,
+
     #[serde(default)]
     pub reserved_data: Vec<String>,
     #[serde(default)]

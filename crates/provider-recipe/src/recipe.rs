@@ -23,8 +23,6 @@ pub struct Recipe {
     pub is_idempotent: bool,
     /// How long the provider keeps an idempotency key; `None` if it has no keys, or the recipe states no limit.
     pub idempotency_window: Option<Duration>,
-    /// Whether the provider would misread a national phone number as an international one.
-    pub needs_country_code: bool,
     /// The supported device platforms.
     pub platforms: Vec<String>,
     /// The allowed hosts if the host comes from the message, and otherwise empty.

@@ -102,7 +102,7 @@ fn error_response_affects_only_its_cause() {
         assert_eq!(classify(name, status, &body, &message), Some(expected), "{name}: {status} {body}");
     }
     assert_eq!(classify("twilio", 400, &json!({"code": 21_659}), &json!({"from": "12345"})), Some(Refused));
-    assert_eq!(classify("twilio", 400, &json!({"code": 21_211}), &json!({"to": "01511234"})), Some(Refused));
+
     assert_eq!(classify("telegram", 429, &json!({}), &json!({"to": "-100"})), Some(Postponed));
 }
 

@@ -80,7 +80,7 @@ async fn oauth_token_is_reused_until_the_provider_rejects_it() {
         ("our_fault", "cannot get a token: answered 400: invalid_client"),
         ("accepted", ""),
     ] {
-        let outcome = provider.deliver(testing::push_message(1, 1)).await;
+        let outcome = provider.deliver(sms()).await;
         assert_eq!((outcome.name(), outcome.reason()), (name, reason));
     }
     let requests = requests.await.unwrap();
@@ -98,7 +98,7 @@ async fn unsent_request_never_has_an_unknown_outcome() {
     ended.await.unwrap();
     let provider = provider("email", &format!("{{post: '{origin}'}}"), &[]).unwrap();
     assert_eq!(provider.deliver(testing::email(1, 1)).await.name(), "retry");
-    assert_eq!(provider.deliver(testing::push_message(1, 1)).await.name(), "failed");
+    assert_eq!(provider.deliver(sms()).await.name(), "failed");
     let mut two = testing::email(1, 1);
     let RenderedMessage::Email(EmailMessage { to, .. }) = &mut two.message else { panic!("expected an email") };
     *to = "ada@example.org, eve@example.org".to_owned();
@@ -138,7 +138,7 @@ fn wildcard_allows_subdomains() {
 
 #[test]
 fn a_message_has_the_variables_that_recipes_can_name() {
-    for (channel, delivery) in [("email", testing::email(1, 1)), ("sms", testing::push_message(1, 1))] {
+    for (channel, delivery) in [("email", testing::email(1, 1)), ("sms", sms())] {
         let account =
             provider(channel, "{post: 'https://a.example'}", &[("from", "Shop <a@shop.example>")]).unwrap().account;
         let reference = variables::SendReference { text: "r".to_owned(), callback: Some("c".to_owned()) };
@@ -161,26 +161,17 @@ fn short_message(change: impl FnOnce(&mut ShortMessage)) -> DeliveryAttempt {
     delivery
 }
 
+fn sms() -> DeliveryAttempt {
+    short_message(|note| "+12025550123".clone_into(&mut note.to))
+}
+
 #[test]
-fn a_national_number_is_not_sent_where_it_would_be_read_as_international() {
-    for (account, national) in [
-        (built_in("vonage", &["api_key", "api_secret", "from"]), None),
-        (built_in("infobip", &["api_key", "from"]), None),
-        (built_in("whatsapp", &["phone_number_id", "token"]), None),
-        (built_in("twilio", &["account", "token", "from"]), Some("2025550123")),
-    ] {
-        let to = |written: &str| {
-            variables::for_delivery(&short_message(|note| note.to = written.to_owned()), &account, None)
-        };
-        assert_eq!(to("001 202 555 0123").unwrap().get("to").unwrap().as_str(), Some("+12025550123"));
-        match to("(202) 555-0123") {
-            Ok(message) => assert_eq!(message.get("to").unwrap().as_str(), national),
-            Err(ProviderOutcome::FailedPermanently { reason }) => {
-                assert!(national.is_none() && reason.contains("default_country"));
-            }
-            Err(other) => panic!("{other:?}"),
-        }
-    }
+fn a_national_number_is_not_sent() {
+    let account = built_in("twilio", &["account", "token", "from"]);
+    let to =
+        |written: &str| variables::for_delivery(&short_message(|note| note.to = written.to_owned()), &account, None);
+    assert_eq!(to("001 202 555 0123").unwrap().get("to").unwrap().as_str(), Some("+12025550123"));
+    assert!(matches!(to("(202) 555-0123"), Err(ProviderOutcome::FailedPermanently { .. })));
 }
 
 #[test]
@@ -222,7 +213,7 @@ async fn a_host_that_is_down_does_not_count_against_the_other_hosts() {
     ended.await.unwrap();
     let mut provider = provider("sms", &format!("{{post: '{origin}'}}"), &[]).unwrap();
     provider.hosts = Some(vec![origin]);
-    let outcome = provider.deliver(testing::push_message(1, 1)).await;
+    let outcome = provider.deliver(sms()).await;
     assert!(matches!(outcome, ProviderOutcome::Postponed { .. }), "{outcome:?}");
 }
 
@@ -233,7 +224,7 @@ async fn a_recipe_gets_the_deadline() {
     let delivery = DeliveryAttempt {
         attempted_at: Timestamp::from_second(100).unwrap(),
         deadline: Timestamp::from_second(1_000).ok(),
-        ..testing::push_message(1, 1)
+        ..sms()
     };
     assert_eq!(provider("sms", &request, &[]).unwrap().deliver(delivery).await.name(), "accepted");
     assert!(requests.await.unwrap()[0].starts_with("POST /1000/900 "));

@@ -21,9 +21,6 @@ use crate::smtp::is_same_sender;
 /// The length of each element of `ref_parts`. It is Postmark's limit for a value, the lowest known of any provider.
 const PART_CHARS: usize = 80;
 
-const NO_COUNTRY_CODE: &str = "the phone number has no country code, which this provider needs: store the number \
-    with `+`, or set the trait `address.country` or `delivery.default_country`";
-
 /// The token and callback URL with which a delivery report identifies its send.
 pub(super) struct SendReference {
     pub text: String,
@@ -132,12 +129,11 @@ impl VariablesBuilder {
             let number = number.ok_or_else(|| ProviderOutcome::InvalidAddress {
                 reason: "the phone number has no digits".to_owned(),
             })?;
-            // A number in national format does not identify its country.
-            let is_international = to.contains('+') || to.trim_start().starts_with("00");
-            if recipe.needs_country_code && !is_international {
-                return Err(permanent_failure(NO_COUNTRY_CODE.to_owned()));
+            // A customer's message has failed before it gets here, but a trial of the provider has not.
+            if !to.contains('+') && !to.trim_start().starts_with("00") {
+                return Err(permanent_failure("the phone number has no country code".to_owned()));
             }
-            to = format!("{}{}", if is_international { "+" } else { "" }, number.as_str());
+            to = format!("+{}", number.as_str());
             self.text("to_digits", number.as_str().to_owned());
         }
         if recipe.channel == ChannelKind::Push {
