@@ -23,6 +23,7 @@ static REQUEST: LazyLock<RenderRequest> = LazyLock::new(|| {
         form: MessageFormat::Email { from: None },
         to: "ada@example.org".to_owned(),
         language: None,
+        unsubscribe_label: None,
         unsubscribe: None,
         variables: TemplateVariables { customer, ..TemplateVariables::default() },
     }

@@ -14,6 +14,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::events::{identify, track};
+use tests::footer::without_footer;
 
 use crate::harness::{NodeProcess, accepted, files};
 
@@ -89,8 +90,9 @@ impl CampaignFixture {
     async fn sent_by(&self, time: &str) -> Vec<String> {
         self.caller.run(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
         let attempts = read(&self.node.sink()).map(|sink| sink.attempts).unwrap_or_default();
-        let line =
-            |json: &Value| [&json["customer_id"], &json["message"]["text"]].map(|it| it.as_str().unwrap()).join(" ");
+        let line = |json: &Value| {
+            [&json["customer_id"], &json["message"]["text"]].map(|it| without_footer(it.as_str().unwrap())).join(" ")
+        };
         let mut sent: Vec<_> = attempts.iter().map(|attempt| line(&attempt.json)).collect();
         sent.sort();
         sent

@@ -14,3 +14,4 @@ mod restores;
 mod services;
 mod splits;
 mod subscribers;
+mod way_out;

@@ -17,6 +17,7 @@ use serde_json::{Map, Value};
 use tempfile::TempDir;
 use tests::caller::TestCaller;
 use tests::curl::public_address;
+use tests::footer::without_footer;
 
 use crate::harness::{NodeProcess, eventually, get};
 
@@ -146,6 +147,9 @@ fn includes(now: &Value, then: &Value) -> bool {
         (Value::Object(now), Value::Object(then)) => then.iter().all(|(name, then)| match (now.get(name), then) {
             (Some(Value::String(now)), Value::String(then)) if name == "summary" => {
                 now == then || now.starts_with(&reworded(then))
+            }
+            (Some(Value::String(now)), Value::String(then)) if name == "text" => {
+                now == then || without_footer(now) == then.trim_end()
             }
             (now, then) => now.is_some_and(|now| includes(now, then)),
         }),
@@ -302,8 +306,10 @@ async fn check_later_messages(node: &NodeProcess, answers: &Value) {
         assert!(sent.iter().all(|message| message["to"] != *address), "{address} got a message");
     }
     let sorted = |messages: &[Value]| {
-        let mut lines: Vec<_> =
-            messages.iter().map(|it| format!("{} {} {}", it["to"], it["text"], it["body"])).collect();
+        let mut lines: Vec<_> = messages
+            .iter()
+            .map(|it| format!("{} {:?} {}", it["to"], it["text"].as_str().map(without_footer), it["body"]))
+            .collect();
         lines.sort();
         lines
     };

@@ -185,7 +185,7 @@ async fn one_click_unsubscribes_but_a_get_or_altered_link_does_not() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_public_url_messages_have_no_link_and_publish_warns() {
     let sinks = TestSinks::start().await;
-    let node = NodeProcess::start_with(&sinks.sections("app")).await;
+    let node = NodeProcess::start_with(&format!("[public]{}", sinks.sections("app"))).await;
     let files = crate::harness::files(DOCUMENTS);
     let request = pb::ApplyRequest { files, ..Default::default() };
     let applied = node.connection().definitions().apply(request).await.unwrap().into_inner();

@@ -38,14 +38,15 @@ const CUSTOMERS: usize = 25;
 pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     install(directory.path()).await?;
+    let ports = [ReservedPort::reserve().unwrap(), ReservedPort::reserve().unwrap()];
+    let [balancer, page] = ports.each_ref().map(ReservedPort::address);
     let mut config = LocalClusterConfig::new(baton(), 3);
     config.shard_count = 3;
     config.elections = Some(ElectionTimeouts::RELAXED);
-    config.every_node.settings = "telemetry.json = true\npublic.listen = '127.0.0.1:0'".parse().unwrap();
+    let settings = format!("telemetry.json = true\npublic.listen = '127.0.0.1:0'\npublic.url = 'http://{balancer}'");
+    config.every_node.settings = settings.parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
-    let ports = [ReservedPort::reserve().unwrap(), ReservedPort::reserve().unwrap()];
-    let [balancer, page] = ports.each_ref().map(ReservedPort::address);
     let _balancer = start_haproxy(directory.path(), balancer, &cluster).await;
     let operator = TestCaller::new(cluster.node(1).socket());
     let key = operator.run("key create shop --role ingest").await;

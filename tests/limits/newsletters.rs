@@ -171,6 +171,7 @@ fn tracked_email(templates: &TemplateSet, number: u128) -> DeliveryAttempt {
         form: MessageFormat::Email { from: None },
         to: format!("reader{number}@example.org"),
         language: None,
+        unsubscribe_label: None,
         unsubscribe: Some(format!("https://news.shop.example/unsubscribe/{number}")),
         variables: TemplateVariables {
             customer: [field("first_name", &format!("Reader {number}"))].into_iter().collect(),

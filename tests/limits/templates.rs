@@ -80,6 +80,7 @@ fn check(tag: &str) -> Result<(), String> {
         form: MessageFormat::Note,
         to: String::new(),
         language: None,
+        unsubscribe_label: None,
         unsubscribe: None,
         variables: TemplateVariables::default(),
     };

@@ -23,6 +23,7 @@ pub mod enrolments;
 pub mod events;
 pub mod fake_http;
 pub mod faulty_disks;
+pub mod footer;
 pub mod forensics;
 pub mod logs;
 pub mod page;

@@ -43,7 +43,7 @@ tls:
   extraNames: []
 
 public:
-  # The URL under which your ingress serves the Service RELEASE-public. Messages need it for unsubscribe links.
+  # The URL under which your ingress serves the Service RELEASE-public. Marketing email needs it.
   url: ""
   service:
     type: ClusterIP

@@ -8,6 +8,9 @@ use toml::{Table, Value};
 
 use crate::config::{LocalClusterConfig, NodeOptions};
 
+/// Marketing email needs a public URL. Its links lead nowhere unless the options name another one.
+const PUBLIC_URL: &str = "https://news.shop.example";
+
 /// The inputs from which one node's configuration is generated.
 #[derive(Debug)]
 pub(crate) struct LocalNodeContext<'a> {
@@ -71,6 +74,7 @@ fn generated_settings(config: &LocalClusterConfig, context: &LocalNodeContext<'_
     let mut file = Table::new();
     file.insert("node".to_owned(), Value::Table(node));
     file.insert("cluster".to_owned(), Value::Table(cluster));
+    file.insert("public".to_owned(), Value::Table(Table::from_iter([("url".to_owned(), text(&PUBLIC_URL))])));
     if let Some(elections) = config.elections {
         let milliseconds = [
             ("heartbeat_ms", elections.heartbeat_ms),

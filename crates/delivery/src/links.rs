@@ -261,6 +261,10 @@ impl CallbackReferences for MessageLinks {
 }
 
 impl UnsubscribeLinks for MessageLinks {
+    fn is_configured(&self) -> bool {
+        self.url.is_some()
+    }
+
     fn link(
         &self,
         customer: &CustomerId,

@@ -37,6 +37,7 @@ pub mod index;
 pub mod journey;
 pub mod library;
 pub mod measure;
+pub mod opt_out;
 pub mod outline;
 pub mod parse;
 pub mod property_path;

@@ -31,8 +31,6 @@ pub enum DiagnosticCode {
     PlaceholderLink,
     /// The text has another product's merge tag, which would be sent as it is.
     ForeignMergeTag,
-    /// The body of a marketing email has no unsubscribe link.
-    NoUnsubscribeLink,
     /// A condition, goal or experiment depends on something that is not measured.
     Unmeasurable,
     /// The change makes an experiment start again.
@@ -75,7 +73,7 @@ impl DiagnosticCode {
             Self::NotConfigured => "not_configured",
             Self::PlaceholderLink => "placeholder_link",
             Self::ForeignMergeTag => "foreign_merge_tag",
-            Self::NoUnsubscribeLink => "no_unsubscribe_link",
+
             Self::Unmeasurable => "unmeasurable",
             Self::VerdictRestarts => "verdict_restarts",
             Self::UnfittedScore => "unfitted_score",

@@ -274,6 +274,8 @@ pub struct RenderRequest {
     pub language: Option<Language>,
     /// The URL for one-click unsubscribing, if any.
     pub unsubscribe: Option<String>,
+    /// Set for marketing. Each body of an email that does not show that URL then gets it as a link with this text.
+    pub unsubscribe_label: Option<String>,
     /// The values that the template can use.
     pub variables: TemplateVariables,
 }

@@ -21,6 +21,9 @@ use crate::surveys::SubmissionOutcome;
 
 /// Creates the unsubscribe and form links in messages.
 pub trait UnsubscribeLinks: Send + Sync {
+    /// Returns whether the pages have a public URL, without which there are no links.
+    fn is_configured(&self) -> bool;
+
     /// Returns the URL at which the recipient of `send` can unsubscribe from `topic` and see all other topics.
     /// `address` is where the message goes.
     ///

@@ -38,6 +38,6 @@ pub(crate) fn always_included(body: &LiquidBody) -> impl Iterator<Item = &Templa
     })
 }
 
-pub(crate) fn is_link(root: &PathStep) -> bool {
+fn is_link(root: &PathStep) -> bool {
     matches!(root, PathStep::Name(name) if **name == *LINK)
 }

@@ -1,5 +1,6 @@
 //! Renders one message from the parts of a template in one language, and the customer's variables.
 
+mod footer;
 mod options;
 
 use std::collections::BTreeMap;
@@ -73,14 +74,15 @@ impl MessageBuilder<'_> {
             to,
             unsubscribe: request.unsubscribe.clone(),
             subject,
-            text: text.map(|text| tags.in_text(text)),
-            html: self.render_html(&self.html_roots(roots))?.map(|html| tags.in_html(html)),
+            text: text.map(|text| footer::in_text(request, tags.in_text(text))),
+            html: self.render_html(&self.html_roots(roots))?.map(|html| footer::in_html(request, tags.in_html(html))),
             extras: Box::new(extras),
         }))
     }
 
     /// Renders a preview, which tolerates missing values.
-    pub(crate) fn preview(&self, RenderRequest { form, to, .. }: &RenderRequest) -> MessagePreview {
+    pub(crate) fn preview(&self, request: &RenderRequest) -> MessagePreview {
+        let RenderRequest { form, to, .. } = request;
         let is_email = matches!(form, MessageFormat::Email { .. });
         let roots = self.roots();
         let html_roots = self.html_roots(self.roots());
@@ -122,8 +124,8 @@ impl MessageBuilder<'_> {
             }
         }
         let (extras, tags) = options::assemble(&shared.email, &options, to);
-        let text = preview.text.map(|text| tags.in_text(text));
-        let html = preview.html.map(|html| tags.in_html(html.into()).to_string());
+        let text = preview.text.map(|text| footer::in_text(request, tags.in_text(text)));
+        let html = preview.html.map(|html| footer::in_html(request, tags.in_html(html.into())).to_string());
         MessagePreview {
             text,
             html,

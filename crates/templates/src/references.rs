@@ -1,17 +1,11 @@
 //! Collects the traits, event properties and other templates that templates refer to.
 
-use std::collections::BTreeSet;
-
 use baton_journey::document::DocumentKind;
-use baton_journey::references::{DocumentLocation, DocumentReferences, ReferenceTarget};
-use baton_model::text_id::TemplateId;
+use baton_journey::references::{DocumentReferences, ReferenceTarget};
 
-use crate::compiled_template::TemplatePart;
-use crate::links::is_link;
 use crate::names::BUILT_IN_FIELDS;
-use crate::part::MessagePart;
 use crate::set::TemplateSet;
-use crate::syntax::expression::{LiquidExpression, LiquidPath, PathStep};
+use crate::syntax::expression::{LiquidPath, PathStep};
 use crate::syntax::walk::{SyntaxItem, walk};
 
 impl TemplateSet {
@@ -41,42 +35,6 @@ impl TemplateSet {
             }
         }
     }
-
-    /// The bodies of an email that recipients see, and that never use `unsubscribe_url`: one for each such language.
-    pub fn bodies_without_link(&self, id: &TemplateId) -> Vec<DocumentLocation> {
-        let Some(Ok(template)) = self.templates.get(id) else { return Vec::new() };
-        let languages = [None].into_iter().chain(template.source.languages.keys().map(Some));
-        let visible = |language| {
-            [MessagePart::Mjml, MessagePart::Html, MessagePart::Text]
-                .into_iter()
-                .find_map(|part| template.part(language, part))
-        };
-        languages.filter_map(visible).filter(|part| !self.uses_link(*part)).map(|part| part.location(0)).collect()
-    }
-
-    fn uses_link(&self, TemplatePart { language, compiled, .. }: TemplatePart<'_>) -> bool {
-        let mut rendered = BTreeSet::new();
-        let mut open = vec![&compiled.body];
-        let mut is_used = false;
-        while let Some(body) = open.pop() {
-            walk(body, &mut |seen| match seen {
-                // Only printing the link counts, not testing it in a condition.
-                SyntaxItem::Filtered(output) => is_used |= is_the_link(&output.value),
-                SyntaxItem::Render(render) => {
-                    is_used |= render.arguments.iter().any(|(_, value)| is_the_link(value));
-                    if rendered.insert(&render.template) {
-                        open.extend(self.included_body(&render.template, language, compiled.part));
-                    }
-                }
-                _ => {}
-            });
-        }
-        is_used
-    }
-}
-
-fn is_the_link(value: &LiquidExpression) -> bool {
-    matches!(value, LiquidExpression::Path(path) if is_link(&path.root))
 }
 
 pub(crate) fn referent(path: &LiquidPath) -> Option<ReferenceTarget> {

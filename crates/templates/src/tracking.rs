@@ -38,12 +38,16 @@ pub fn add_tracking(html: &mut EmailHtml, link: &dyn Fn(&str) -> Option<String>,
             piece => add(piece),
         }
     }
-    if let Some(url) = image {
-        let end = pieces.iter().position(|piece| matches!(piece, HtmlPiece::BodyEnd)).unwrap_or(pieces.len());
-        let image = format!(r#"<img src="{}" width="1" height="1" alt="" border="0">"#, escaped(url));
-        pieces.insert(end, HtmlPiece::Personal(image));
-    }
     html.0 = pieces;
+    if let Some(url) = image {
+        append_to_body(html, format!(r#"<img src="{}" width="1" height="1" alt="" border="0">"#, escaped(url)));
+    }
+}
+
+/// Adds markup at the end of the body. [`add_tracking`] must have searched the HTML for that place.
+pub(crate) fn append_to_body(html: &mut EmailHtml, markup: String) {
+    let end = html.0.iter().position(|piece| matches!(piece, HtmlPiece::BodyEnd)).unwrap_or(html.0.len());
+    html.0.insert(end, HtmlPiece::Personal(markup));
 }
 
 /// Splits HTML into tokens with their positions.

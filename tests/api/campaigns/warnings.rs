@@ -47,7 +47,7 @@ async fn each_mistake_has_its_code_and_position() {
     check(segment("has(customer.consents.adds)"), &["unknown_document has(customer.consents.adds)"]).await;
     check(segment("{message: {within: 900d}}"), &["window_too_long 900d"]).await;
     check(offer(&linked, ""), &[]).await;
-    check(offer(&linked.replace("subject", "html: Sale, subject"), ""), &["no_unsubscribe_link Sale"]).await;
+
     check(offer(&linked, ", goal: {status: opened}"), &["unmeasurable opened"]).await;
 
     let experiment = ", holdout: {share: 0.1}, goal: {event: Consent Changed, within: 7d}";
@@ -63,7 +63,7 @@ async fn each_mistake_has_its_code_and_position() {
     assert!(shop.run("apply", &redirected).await.contains("reaches `end` only once"));
     let shared = format!("{}\n---\n{}", note("*|FNAME|* {{ customer.city }}"), journey("other", "entry: {api: true}"));
     let applied = shop.run("apply", &shared).await;
-    for words in ["2 documents published", "also affects the journey `offer`", "merge tag", "no unsubscribe link"] {
+    for words in ["2 documents published", "also affects the journey `offer`", "merge tag"] {
         assert!(applied.contains(words), "{applied}");
     }
     let audience = shop.caller.run("journey audience other").await;

@@ -233,6 +233,11 @@ fn launch(directory: &Path, launcher: &[String]) -> (Child, PathBuf) {
     let args = launcher.iter().map(OsStr::new).chain([baton().as_os_str()]).collect::<Vec<_>>();
     let mut command = Command::new(args[0]);
     command.args(&args[1..]).args(["serve", "--init", "--config", "node.toml"]).current_dir(directory);
+    // Marketing email needs a public URL. An empty section `[public]` starts a node without one.
+    let config = std::fs::read_to_string(directory.join("node.toml")).unwrap_or_default();
+    if !["public.url", "[public]", "public = "].iter().any(|key| config.contains(key)) {
+        command.env("BATON__PUBLIC__URL", "https://links.example");
+    }
     let child = command.stdout(log.try_clone().unwrap()).stderr(log).kill_on_drop(true).spawn().unwrap();
     (child, log_path)
 }

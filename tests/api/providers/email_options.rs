@@ -48,7 +48,12 @@ async fn start(accounts: &[FakeAccount]) -> (ProviderFixture, FakeHttpServer) {
         files.origin()
     );
     let fixture = ProviderFixture::start(1, accounts, &settings).await;
-    fixture.operator.apply(&TEMPLATE.replace("ORIGIN", &files.origin())).await;
+    // A message with a topic cannot have copies.
+    let journeys: String = accounts.iter().map(FakeAccount::documents).collect();
+    fixture
+        .operator
+        .apply(&(TEMPLATE.replace("ORIGIN", &files.origin()) + &journeys.replace(" topic: offers,", "")))
+        .await;
     (fixture, files)
 }
 
@@ -70,7 +75,7 @@ async fn every_email_recipe_sends_copies_headers_and_attachments() {
     let content = "JVBERg==";
     let expected = json!({
         "postmark": {
-            "/Cc": cc, "/Bcc": bcc, "/Headers/2": {"Name": "X-Order", "Value": header},
+            "/Cc": cc, "/Bcc": bcc, "/Headers/0": {"Name": "X-Order", "Value": header},
             "/Attachments": [{"Name": name, "ContentType": kind, "Content": content}],
         },
         "resend": {
@@ -83,7 +88,7 @@ async fn every_email_recipe_sends_copies_headers_and_attachments() {
         },
         "ses": {
             "/Destination/CcAddresses": [cc], "/Destination/BccAddresses": [bcc],
-            "/Content/Simple/Headers/2": {"Name": "X-Order", "Value": header},
+            "/Content/Simple/Headers/0": {"Name": "X-Order", "Value": header},
             "/Content/Simple/Attachments": [{
                 "FileName": name, "ContentType": kind, "RawContent": content,
                 "ContentDisposition": "ATTACHMENT", "ContentTransferEncoding": "BASE64",
@@ -169,20 +174,14 @@ async fn a_guard_sees_the_items_of_its_message() {
 async fn a_complaint_that_names_no_address_stops_all_topics_as_the_audience_shows() {
     let accounts = [FakeAccount::start("resend").await];
     let (fixture, _files) = start(&accounts).await;
-    for id in ["news", "tips"] {
-        let step = json!({"id": "a", "message": {"channel": "resend", "template": "tea", "vars": {"cups": 1}}});
-        let journey = json!({
-            "kind": "Journey",
-            "id": id,
-            "category": "service",
-            "topic": id,
-            "entry": {"event": id},
-            "steps": [step],
-        });
-        fixture.operator.apply(&format!("{{kind: Topic, id: {id}, default: subscribed}}\n---\n{journey}")).await;
-    }
+    let tips = "
+{kind: Template, id: tip, subject: Tip, text: Tip}
+---
+{kind: Journey, id: tips, category: service, topic: offers, entry: {event: tips},
+  steps: [{id: a, message: {channel: resend, template: tip}}]}";
+    fixture.operator.apply(tips).await;
     fixture.add_customer("ada", &accounts[0], &json!({"file": "a b?"})).await;
-    fixture.operator.run(&format!("message report ada {} complained", fixture.send("ada", "news").await.id)).await;
+    fixture.operator.run(&format!("message report ada {} complained", fixture.send("ada", "resend").await.id)).await;
     assert!(fixture.operator.run("journey audience tips a").await.contains("unsubscribed"));
     assert_eq!(fixture.send("ada", "tips").await.reason, "unsubscribed");
 }

@@ -13,7 +13,8 @@ const DOCUMENTS: &str = "
 ---
 kind: Journey
 id: manager
-category: marketing
+category: service
+topic: offers
 entry: {event: manager}
 steps: [{id: tell, message: {channel: resend, template: alert, to: customer.traits.manager}}]
 ---

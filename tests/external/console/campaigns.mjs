@@ -21,6 +21,7 @@ function start(perSecond) {
   writeFileSync("node.toml", `
     node = {grpc = "${grpc}", peer = "${peer}", http = "${http}"}
     cluster.shard_count = 2
+    public.url = "https://news.shop.example"
     storage.dir = "data"
     delivery.providers.out = {type = "file", path = "sent.jsonl", per_second = ${perSecond}}
     delivery.channels.email.providers = ["out"]`);
@@ -55,7 +56,7 @@ async function aBroadcastIsPausedCorrectedAndResumed() {
   assert.equal(await field(page, "Subject").inputValue(), "Welcome");
   await field(page, "Text").fill("Wrong");
   await review(page);
-  await sees(page, "shows no unsubscribe link");
+  await sees(page, "has no postal address");
   await publish(page);
   assert.match(cli("get template welcome"), /Hello/);
 

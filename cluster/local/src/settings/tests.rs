@@ -39,6 +39,9 @@ http = "127.0.0.1:20002"
 peer = "127.0.0.1:20003"
 zone = "zone-2"
 
+[public]
+url = "https://news.shop.example"
+
 [storage]
 dir = "/c/node-2/data"
 "#;
@@ -71,6 +74,9 @@ zone = "zone-2"
 [node.dial]
 "127.0.0.1:20103" = "127.0.0.1:20500"
 
+[public]
+url = "https://news.shop.example"
+
 [raft]
 election_max_ms = 2000
 election_min_ms = 1000
@@ -100,6 +106,9 @@ grpc = "127.0.0.1:20001"
 http = "127.0.0.1:20002"
 peer = "127.0.0.1:20003"
 zone = "one"
+
+[public]
+url = "https://news.shop.example"
 
 [storage]
 dir = "all"

@@ -503,6 +503,10 @@ impl baton_ports::items::ItemResolver for FakeServices {
 }
 
 impl UnsubscribeLinks for FakeServices {
+    fn is_configured(&self) -> bool {
+        true
+    }
+
     fn link(&self, _: &CustomerId, _: &TopicId, _: SendId, _: Option<&CanonicalAddress>) -> Option<String> {
         None
     }

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use baton_config::PublicConfig;
 use baton_config::{
     ChannelConfig, ClockConfig, ClusterConfig, Config, DeliveryConfig, NodeConfig, ProviderKind, ProviderSection,
     SmtpInboundConfig, SmtpSecurity, TelemetryConfig,
@@ -24,6 +25,9 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 use baton_temporary_cluster::{TemporaryCluster, temporary_directory};
+
+/// The demo opens no public listener, but its marketing emails need an unsubscribe link.
+const PUBLIC_URL: &str = "https://news.shop.example";
 
 /// Send ids derive from the cluster id, so it is the same on every run.
 const CLUSTER_ID: &str = "ba70de30ba70de30ba70de30ba70de30";
@@ -81,6 +85,7 @@ impl DemoCluster {
             },
             clock: ClockConfig { test_start: Some(day.to_zoned(TimeZone::UTC)?.timestamp()), ..ClockConfig::default() },
             delivery: delivery(&app, secret, &mail),
+            public: PublicConfig { url: Some(PUBLIC_URL.to_owned()), ..PublicConfig::default() },
             telemetry: TelemetryConfig { filter: "warn,openraft=error".to_owned(), ..TelemetryConfig::default() },
             ..Config::default()
         };

@@ -1,6 +1,5 @@
 //! The checklist before a broadcast is sent. Each row has the findings about its subject, or else says what was chosen.
 
-use baton_model::diagnostic::DiagnosticCode;
 use baton_model::span::CalendarSpan;
 use baton_ports::public_paths::UNSUBSCRIBE;
 use baton_wire::pb::v1 as pb;
@@ -167,7 +166,7 @@ impl Broadcast<'_> {
             |words: &str| self.emails.iter().all(|email| email.text.contains(words) || email.html.contains(words));
         Some(match address {
             _ if !all_have(UNSUBSCRIBE) => {
-                Err("It has no unsubscribe link. A design has one once your operator has set a public URL.".to_owned())
+                Err("It has no unsubscribe link. Baton adds one once your operator has set a public URL.".to_owned())
             }
             None => {
                 Err("Your brand has no postal address, which many countries require in marketing email.".to_owned())
@@ -206,10 +205,9 @@ impl Broadcast<'_> {
     }
 }
 
-fn subject_of(DraftFinding { file, path, code, .. }: &DraftFinding) -> CheckSubject {
+fn subject_of(DraftFinding { file, path, .. }: &DraftFinding) -> CheckSubject {
     let is_below = |fields: &[&str]| fields.iter().any(|field| path.starts_with(field));
     match split_name(file).0 {
-        _ if code == DiagnosticCode::NoUnsubscribeLink.as_str() => CheckSubject::Footer,
         "Template" if path.contains("languages.") => CheckSubject::Languages,
         "Template" if is_below(&["from", "reply_to"]) => CheckSubject::Sender,
         "Template" if is_below(&["track"]) => CheckSubject::Results,

@@ -39,8 +39,6 @@ pub(super) struct DraftFinding {
     pub(super) line: u64,
     pub(super) message: String,
     pub(super) is_problem: bool,
-    /// The code of a warning from the API.
-    pub(super) code: String,
 }
 
 impl DraftValidation {
@@ -64,7 +62,6 @@ impl DraftValidation {
                     line,
                     message,
                     is_problem: true,
-                    code: String::new(),
                 });
             }
         }
@@ -72,7 +69,7 @@ impl DraftValidation {
         for pb::DocumentError { file, line, path, message, code, .. } in warning_details {
             // The author of a broadcast has chosen "Now", and its checklist says so.
             if !(draft.is_broadcast() && code == DiagnosticCode::BroadcastStarts.as_str()) {
-                findings.push(DraftFinding { file, path, line, message, is_problem: false, code });
+                findings.push(DraftFinding { file, path, line, message, is_problem: false });
             }
         }
         for pb::DocumentFile { name: file, text } in &draft.stored.files {
@@ -127,7 +124,7 @@ impl DraftFinding {
     /// Converts a validation error. An input that is not filled in yet gets a simpler message than the compiler's.
     fn problem(
         draft: &EditorDraft,
-        pb::DocumentError { file, line, path: at, message, code, .. }: pb::DocumentError,
+        pb::DocumentError { file, line, path: at, message, .. }: pb::DocumentError,
     ) -> Self {
         let value = draft.text(&file).and_then(|text| edit::get(text, &path(&at)));
         let lacks = |codec: FieldCodec, part: usize| {
@@ -140,7 +137,7 @@ impl DraftFinding {
             _ if lacks(FieldCodec::Schedule, 1) || lacks(FieldCodec::Schedule, 2) => "Choose a date and a time.",
             _ => &message,
         };
-        Self { file, path: at, line, message: message.to_owned(), is_problem: true, code }
+        Self { file, path: at, line, message: message.to_owned(), is_problem: true }
     }
 
     fn warning(file: &str, path: String, message: String) -> Self {

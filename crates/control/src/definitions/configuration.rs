@@ -1,4 +1,4 @@
-//! Warns about documents that need something which this node's configuration lacks.
+//! Reports the documents that need something which this node's configuration lacks.
 
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::path::DocumentPath;
@@ -8,6 +8,11 @@ use baton_ports::errors::DocumentDiagnostic;
 use super::{CompiledDocuments, DefinitionStore, to_diagnostic};
 
 impl DefinitionStore {
+    /// Describes the stored messages that this node does not send, because of an obstacle to opting out.
+    pub fn withheld_messages(&self) -> Vec<String> {
+        self.newest().current().withheld_messages(self.has_links, self.clock.now())
+    }
+
     pub(super) fn configuration_warnings(
         &self,
         compiled: &CompiledDocuments,

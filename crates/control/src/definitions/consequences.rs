@@ -15,16 +15,14 @@ use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::plural::agreeing;
 use baton_model::send::Category;
-use baton_model::taxonomy::ChannelKind;
-use baton_model::text_id::{JourneyId, StepId, TemplateId};
+use baton_model::text_id::{JourneyId, StepId};
 use baton_ports::errors::DocumentDiagnostic;
-use baton_templates::TemplateSet;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::requests::{OutdatedSteps, PublishConsequences};
-use super::{CompiledDocuments, template_source, to_diagnostic};
+use super::{CompiledDocuments, to_diagnostic};
 
 /// The documents before and after a publish.
 pub(super) struct PublishDiff<'a> {
@@ -150,13 +148,11 @@ pub(super) fn mistake_warnings(
     examined: &[Document],
     affected_documents: &[Document],
     compiled: &CompiledDocuments,
-    before: &Definitions,
 ) -> Vec<DocumentDiagnostic> {
     let CompiledDocuments { definitions, templates, users } = compiled;
     let mut warnings = likely_mistakes(examined, definitions);
     let names: BTreeSet<_> = examined.iter().map(Document::name).collect();
-    let edited = with_users(examined.iter().filter(|document| document.kind == DocumentKind::Template), users);
-    let marketing = marketing_emails(definitions);
+
     for document in affected_documents.iter().filter(|document| document.kind == DocumentKind::Template) {
         let Some((id, _)) = definitions.templates.get_key_value(document.id.as_str()) else { continue };
         let dependants = users.closure(&document.name());
@@ -168,37 +164,12 @@ pub(super) fn mistake_warnings(
                     .map(|(location, code, message)| location.diagnostic(document, code, message)),
             );
         }
-        // If only the template is edited, warn only when the edit removes an unsubscribe link.
-        let loses_link = || {
-            TemplateSet::for_template(id, &|id| template_source(before, id)).bodies_without_link(id).len()
-                < templates.bodies_without_link(id).len()
-        };
-        let is_journey_examined = dependants.intersection(&names).any(|(kind, _)| *kind == DocumentKind::Journey);
-        if marketing.contains(id) && (is_journey_examined || (edited.contains(&document.name()) && loses_link())) {
-            let message = "this marketing email shows no unsubscribe link: add `{{ unsubscribe_url }}` to it";
-            warnings.extend(
-                templates
-                    .bodies_without_link(id)
-                    .iter()
-                    .map(|body| body.diagnostic(document, DiagnosticCode::NoUnsubscribeLink, message)),
-            );
-        }
     }
     warnings.iter().map(to_diagnostic).collect()
 }
 
 fn with_users<'d>(documents: impl Iterator<Item = &'d Document>, users: &DocumentDependents) -> BTreeSet<DocumentKey> {
     documents.flat_map(|document| users.closure(&document.name())).collect()
-}
-
-fn marketing_emails(set: &Definitions) -> BTreeSet<&TemplateId> {
-    let is_email = |id| set.taxonomy.channels.get(id).is_some_and(|channel| channel.kind == ChannelKind::Email);
-    let journeys = set.journeys.values().filter(|journey| journey.category == Category::Marketing);
-    journeys
-        .flat_map(|journey| journey.messages())
-        .filter(|(_, message)| message.to.is_none() && message.channels.iter().any(is_email))
-        .map(|(_, message)| &message.template)
-        .collect()
 }
 
 /// Warns if an edit changes the design of an A/B test or hold-out, which discards its results so far.

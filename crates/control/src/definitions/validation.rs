@@ -97,7 +97,7 @@ impl DefinitionStore {
             revision.compile(&|names| archive.named_documents(names, version).map_err(|error| unavailable(&error)))
         };
         let (mut compiled, affected_documents) = run_blocking_locked(&guard, compile).await??;
-        check_changes(&compiled, before, &affected_documents, &changed, self.system.format())?;
+        check_changes(&compiled, before, &affected_documents, &changed, self.system.format(), self.has_links)?;
 
         let now = self.clock.now();
         let definitions = Arc::make_mut(&mut compiled.definitions);
@@ -124,7 +124,7 @@ impl DefinitionStore {
         let set = &compiled.definitions;
         let mut warnings = self.configuration_warnings(&compiled, &affected_documents);
         warnings.extend(ignored);
-        warnings.extend(mistake_warnings(&examined, &affected_documents, &compiled, before));
+        warnings.extend(mistake_warnings(&examined, &affected_documents, &compiled));
         warnings.extend(
             examined
                 .iter()
@@ -204,8 +204,9 @@ pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<
     // Without a clock, every broadcast is assumed to have finished.
     check_live_documents(documents, definitions, &Definitions::empty(), Timestamp::MAX).map_err(faults)?;
     check_dates(documents, definitions).map_err(faults)?;
-    check_links(documents, documents, definitions, &|template| templates.prints_link(template)).map_err(faults)?;
-    Ok(mistake_warnings(documents, documents, &compiled, &Definitions::empty()))
+    check_links(documents, documents, definitions, &|template| templates.prints_link(template), true)
+        .map_err(faults)?;
+    Ok(mistake_warnings(documents, documents, &compiled))
 }
 
 /// Runs the checks that apply only to changed documents, because published ones must keep compiling.
@@ -215,6 +216,7 @@ fn check_changes(
     affected_documents: &[Document],
     changed: &[Document],
     format: DataFormat,
+    has_links: bool,
 ) -> Result<(), DefinitionsError> {
     let CompiledDocuments { definitions, templates, .. } = compiled;
     if !templates.errors().is_empty() {
@@ -228,7 +230,13 @@ fn check_changes(
         .and_then(|()| check_dates(changed, definitions))
         .and_then(|()| check_format(changed, definitions, format))
         .and_then(|()| {
-            check_links(affected_documents, changed, definitions, &|template| templates.prints_link(template))
+            check_links(
+                affected_documents,
+                changed,
+                definitions,
+                &|template| templates.prints_link(template),
+                has_links,
+            )
         })
         .map_err(|errors| invalid(&errors))
 }

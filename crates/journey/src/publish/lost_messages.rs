@@ -1,15 +1,14 @@
-//! Warnings about documents under which messages would be missing, late or sent to a person who cannot opt out.
+//! Warnings about documents under which messages would be missing or late.
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
 
-use crate::binding::ValueBinding;
 use crate::definitions::Definitions;
 use crate::error::DocumentReporter;
 use crate::journey::Journey;
 use crate::schedule::ScheduleKind;
-use crate::step::{JourneyStep, StepKind};
+use crate::step::JourneyStep;
 use crate::text::node::YamlNode;
 use crate::text::path::DocumentPath;
 
@@ -54,31 +53,6 @@ pub(super) fn ambiguous_send(journey: &Journey, set: &Definitions, reporter: &mu
             other.id
         );
         reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("entry"), message);
-    }
-}
-
-/// Reports messages that reach other people than the customer, with no unsubscribe link or with the customer's.
-pub(super) fn other_recipients(journey: &Journey, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
-    for (index, step) in journey.steps.iter().enumerate() {
-        let StepKind::Message(message) = &step.kind else { continue };
-        let email = set.templates.get(&message.template).map(|template| &template.content.email);
-        let has_copies = email.is_some_and(|email| !email.cc.is_empty() || !email.bcc.is_empty());
-        let has_topic = message.topic.is_some() || journey.topic.is_some();
-        let (field, problem) = match (&message.to, journey.category) {
-            (Some(ValueBinding::Expression(_)), Category::Marketing) => (
-                "to",
-                "this marketing message goes to a person who has not consented, and has no unsubscribe link: remove \
-                 `to`, or move a note for your own staff to a `service` journey",
-            ),
-            (None, Category::Marketing | Category::Service) if has_copies && has_topic => (
-                "template",
-                "a copy contains the customer's unsubscribe link, so its reader can unsubscribe them: replace `cc` \
-                 and `bcc` by a second step with `to`",
-            ),
-            _ => continue,
-        };
-        let path = DocumentPath::root().field("steps").item(index).field("message").field(field);
-        reporter.add_coded(DiagnosticCode::LikelyMistake, &path, problem);
     }
 }
 

@@ -46,7 +46,7 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                 if let Some(journey) = next.journeys.get(&body.id) {
                     lost_messages::ignored_events(journey, &mut reporter);
                     lost_messages::ambiguous_send(journey, next, &mut reporter);
-                    lost_messages::other_recipients(journey, next, &mut reporter);
+
                     merging_variants(&journey.steps, &body.steps, &mut reporter);
                     experiments_without_verdict(journey, &mut reporter);
                     learning_without_value(journey, next, &mut reporter);

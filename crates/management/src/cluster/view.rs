@@ -101,6 +101,7 @@ impl ClusterService {
             delivery_problems: [
                 self.vitals.problems(),
                 self.providers.problems(&self.list),
+                self.definitions.withheld_messages(),
                 self.syncs.problems(),
                 self.feed.problems(),
             ]

@@ -19,6 +19,7 @@ use baton_model::form_link::FormLink;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::SendId;
 use baton_model::language::Language;
+use baton_model::send::Category;
 use baton_model::sms;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
@@ -219,6 +220,8 @@ impl PreviewContext {
         let address =
             channel.and_then(|channel| destination::from_address(channel.kind, &to, &profile.traits, country));
         let event = sample.event.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let is_marketing = journey.is_some_and(|journey| journey.category == Category::Marketing);
+        let unsubscribe_label = current.unsubscribe_label(&template, language.as_ref()).filter(|_| is_marketing);
         let request = RenderRequest {
             version: current.version,
             template,
@@ -226,6 +229,7 @@ impl PreviewContext {
             to,
             language,
             unsubscribe: self.links.test_link().filter(|_| sample.step.is_none() || topic.is_some()),
+            unsubscribe_label,
             variables: TemplateVariables {
                 customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),
                 event: sample.event,

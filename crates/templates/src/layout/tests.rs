@@ -110,6 +110,7 @@ fn request(values: &[impl AsRef<str>], language: &str) -> RenderRequest {
         form: MessageFormat::Email { from: None },
         to: "ada@example.org".to_owned(),
         language: Language::new(language),
+        unsubscribe_label: None,
         unsubscribe: None,
         variables: TemplateVariables {
             customer: customer.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),

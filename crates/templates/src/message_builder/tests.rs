@@ -41,6 +41,7 @@ fn request(customer: &[(&str, &str)], language: Option<&str>) -> RenderRequest {
         form: EMAIL,
         to: "ada@example.org".to_owned(),
         language: language.map(|tag| Language::new(tag).unwrap()),
+        unsubscribe_label: None,
         unsubscribe: None,
         variables: TemplateVariables { customer, ..TemplateVariables::default() },
     }
@@ -260,5 +261,25 @@ fn each_language_has_html_or_mjml_of_its_own() {
         let html = render_email(&set, &request).unwrap().html.map(|html| html.to_string());
         assert_eq!(set.preview(&request).unwrap().html, html);
         assert!(html.unwrap().starts_with(expected));
+    }
+}
+
+#[test]
+fn a_marketing_email_gets_the_unsubscribe_link_only_where_it_shows_none() {
+    const URL: &str = "https://shop.example/unsubscribe/a";
+    let link = format!(r#"<p style="text-align:center;font-size:13px"><a href="{URL}">Stop &amp; go</a></p>"#);
+    for (html, expected) in [
+        ("<body>Sale</body>", format!("<body>Sale{link}</body>")),
+        ("Sale{% if false %}{{ unsubscribe_url }}{% endif %}", format!("Sale{link}")),
+        (r#"<a href="{{ unsubscribe_url }}">No</a>"#, format!(r#"<a href="{URL}">No</a>"#)),
+    ] {
+        let content = TemplateContent { html: Some(html.to_owned()), ..texts("", "", "Sale", "Sale") };
+        let set = compile([template("hello", content, &[])]);
+        let unsubscribe_label = Some("Stop & go".to_owned());
+        let request = RenderRequest { unsubscribe: Some(URL.to_owned()), unsubscribe_label, ..request(&[], None) };
+        let email = render_email(&set, &request).unwrap();
+        assert_eq!(email.html.unwrap().to_string(), expected);
+        assert_eq!(email.text.unwrap(), format!("Sale\n\nStop & go: {URL}\n"));
+        assert_eq!(set.preview(&request).unwrap().html.unwrap(), expected);
     }
 }

@@ -40,6 +40,7 @@ fn request(name: &str) -> RenderRequest {
         form: MessageFormat::Email { from: None },
         to: "ada@example.org".to_owned(),
         language: None,
+        unsubscribe_label: None,
         unsubscribe: None,
         variables: TemplateVariables { customer, ..TemplateVariables::default() },
     }

@@ -49,6 +49,7 @@ fn request(template: &str, form: MessageFormat) -> RenderRequest {
         form,
         to: "ada@example.org".to_owned(),
         language: None,
+        unsubscribe_label: None,
         unsubscribe: Some("https://shop.example/u/1".to_owned()),
         variables,
     }

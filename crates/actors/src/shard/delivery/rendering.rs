@@ -3,6 +3,7 @@
 use baton_customer::DeliveryPermit;
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::form_link::FormLink;
+use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
@@ -28,7 +29,11 @@ pub fn render_request(
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value))
     .collect();
+    let mut unsubscribe_label = None;
     if let Ok(Some(definitions)) = library.load(permit.version) {
+        if permit.category == Category::Marketing && kind == Some(ChannelKind::Email) {
+            unsubscribe_label = definitions.unsubscribe_label(&permit.template, permit.language.as_ref());
+        }
         message.extend(definitions.locale_fields(&permit.zone));
         if let Some(journey) = definitions.journeys.get(&permit.journey) {
             let has_view = kind == Some(ChannelKind::Email)
@@ -45,6 +50,7 @@ pub fn render_request(
         to: permit.address,
         language: permit.language,
         unsubscribe: None,
+        unsubscribe_label,
         variables: TemplateVariables {
             customer: customer_fields,
             event: permit.event,

@@ -112,7 +112,7 @@ fn documents_that_would_lose_or_misdirect_messages_have_a_warning() {
     let on_date = "entry: {schedule: {at: customer.traits.expires, offset: -30d}}";
     let direct = "entry: {api: true, key: event.properties.idempotency_key}";
     let notify = "message: {channel: email, template: copied}";
-    let send = |more: &str| journey(&format!("{{id: s, message: {{{more}}}}}"));
+
     let copied = "\n---\n{kind: Template, id: copied, subject: S, text: T, cc: books@example.org}";
     let night = |more: &str| {
         let check = format!("{{quiet_hours: {{from: '21:00', to: '08:00'{more}}}}}");
@@ -126,9 +126,6 @@ fn documents_that_would_lose_or_misdirect_messages_have_a_warning() {
         (receipt(keyed, "delay: {until: {at: context.start}}"), Some("entry: an event with a new date is ignored")),
         (receipt(on_date, "delay: {until: {at: customer.traits.expires}}"), Some("entry: if the date changes")),
         (receipt(on_date, "delay: {for: 1d}"), None),
-        (send("channel: email, template: copied, to: context.friend") + copied, Some("steps[0].message.to: this")),
-        (send("channel: email, template: copied, to: {value: a@example.org}") + copied, None),
-        (send("channel: email, template: copied") + copied, Some("steps[0].message.template: a copy contains")),
         (receipt(direct, notify) + copied, None),
         (night(""), Some("checks[0]: quiet hours also keep the inbox `bell` empty")),
         (night(", channels: [sms]"), None),

@@ -12,6 +12,7 @@ use std::time::Duration;
 use baton_customer::{DeliveryPermit, HttpCall, ProviderReply};
 use baton_governance::{AttemptOutcome, destination};
 use baton_journey::definitions::Definitions;
+use baton_journey::opt_out::OptOutObstacle;
 use baton_model::ids::Epoch;
 use baton_model::inbox::InboxMessage;
 use baton_model::money::Money;
@@ -61,6 +62,9 @@ impl AttemptJob {
         mut permit: DeliveryPermit,
         admission: Option<&mut Box<dyn ProviderAdmission>>,
     ) -> AttemptResult {
+        if let Some(obstacle) = self.opt_out_obstacle(&permit) {
+            return AttemptOutcome::NotAttempted(provider_reason(obstacle.to_string())).into();
+        }
         if permit.lacks_items {
             return Box::pin(self.prepare(permit)).await.into();
         }
@@ -71,6 +75,17 @@ impl AttemptJob {
         let mut result = self.send_within_budget(permit, admission).await;
         result.provider_reply.extra_parts = extra_parts;
         result
+    }
+
+    /// Returns why the message must wait until its documents or the node's configuration have been corrected.
+    fn opt_out_obstacle(&self, permit: &DeliveryPermit) -> Option<OptOutObstacle> {
+        if permit.topic.is_none() && permit.is_to_customer() {
+            return None;
+        }
+        let definitions = self.definitions(permit)?;
+        let journey = definitions.journeys.get(&permit.journey)?;
+        let (_, message) = journey.messages().find(|(step, _)| **step == permit.step)?;
+        definitions.opt_out_obstacle(journey, message, &permit.channel, self.ports.links.is_configured())
     }
 
     /// Returns the number of SMS parts after the first, and the price of each, if the channel charges per part.

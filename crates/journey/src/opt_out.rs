@@ -1,0 +1,93 @@
+//! Finds the messages whose recipients could not opt out, or whose copies would let another person opt out for them.
+//! A publish refuses such a message. If it is already stored, it waits, and health says what to change.
+
+use std::fmt;
+
+use baton_model::brand::Text;
+use baton_model::language::Language;
+use baton_model::send::Category;
+use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::{ChannelId, TemplateId};
+use jiff::Timestamp;
+
+use crate::binding::ValueBinding;
+use crate::definitions::Definitions;
+use crate::journey::Journey;
+use crate::step::message::MessageStep;
+
+/// Why a message must not be sent as it is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OptOutObstacle {
+    /// It is a marketing email, and the node cannot make links.
+    NoPublicUrl,
+    /// It is marketing to a computed address.
+    OtherRecipient,
+    /// Its copies would have the customer's unsubscribe link.
+    Copies,
+}
+
+impl fmt::Display for OptOutObstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoPublicUrl => {
+                "a marketing email needs an unsubscribe link: configure `public.listen` and `public.url` on the nodes"
+            }
+            Self::OtherRecipient => {
+                "this marketing message goes to a person who has not consented, and has no unsubscribe link: remove \
+                 `to`, or move a note for your own staff to a `service` journey"
+            }
+            Self::Copies => {
+                "a copy contains the customer's unsubscribe link, so its reader can unsubscribe them: replace `cc` \
+                 and `bcc` by a second step with `to`"
+            }
+        })
+    }
+}
+
+impl Definitions {
+    /// Returns why a message of the journey must not be sent on a channel. `has_links` is whether the node has a public
+    /// URL.
+    pub fn opt_out_obstacle(
+        &self,
+        journey: &Journey,
+        message: &MessageStep,
+        channel: &ChannelId,
+        has_links: bool,
+    ) -> Option<OptOutObstacle> {
+        let is_marketing = journey.category == Category::Marketing;
+        if let Some(to) = &message.to {
+            // The sign-up form asks the address itself for its consent.
+            let is_computed = matches!(to, ValueBinding::Expression(_)) && message.confirm.is_none();
+            return (is_marketing && is_computed).then_some(OptOutObstacle::OtherRecipient);
+        }
+        self.taxonomy.channels.get(channel).filter(|it| it.kind == ChannelKind::Email && message.topic.is_some())?;
+        let email = &self.templates.get(&message.template)?.content.email;
+        if email.cc.is_empty() && email.bcc.is_empty() {
+            (is_marketing && !has_links).then_some(OptOutObstacle::NoPublicUrl)
+        } else {
+            Some(OptOutObstacle::Copies)
+        }
+    }
+
+    /// Describes the first message of each running journey that has an [obstacle](Self::opt_out_obstacle).
+    pub fn withheld_messages(&self, has_links: bool, now: Timestamp) -> Vec<String> {
+        let describe = |journey: &Journey| {
+            let (step, obstacle) = journey.messages().find_map(|(step, message)| {
+                let mut channels = message.channels.iter();
+                Some((step, channels.find_map(|channel| self.opt_out_obstacle(journey, message, channel, has_links))?))
+            })?;
+            // The last messages of a broadcast wait for as long as they may be deferred.
+            let is_over = self.has_ended(journey, journey.max_defer.before(now, &jiff::tz::TimeZone::UTC));
+            (!is_over).then(|| format!("the messages of `{}/{step}` wait, because {obstacle}", journey.id))
+        };
+        self.journeys.values().filter_map(|journey| describe(journey)).collect()
+    }
+
+    /// Returns the text of the link that is added to a marketing email, in the language in which it is rendered.
+    pub fn unsubscribe_label(&self, template: &TemplateId, recipient: Option<&Language>) -> Option<String> {
+        let languages = &self.templates.get(template)?.languages;
+        let translation = recipient.and_then(|wanted| wanted.nearest(|language| languages.contains_key(language)));
+        let language = translation.or_else(|| self.brand.language.clone()).or_else(|| Language::new("en"))?;
+        Some(self.brand.text(Text::FooterLink, &language).to_owned())
+    }
+}
