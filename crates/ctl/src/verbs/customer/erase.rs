@@ -11,6 +11,7 @@ use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::json;
 
+use super::find::Holders;
 use crate::display::format_time;
 use crate::verbs::backup::bar;
 use crate::verbs::by::by;
@@ -28,8 +29,11 @@ const PROBLEMS_LISTED_MAX: usize = 20;
 #[derive(Debug, clap::Args)]
 pub struct CustomerEraseArgs {
     /// ID of the customer
-    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    #[arg(required_unless_present_any = ["file", "address"], conflicts_with_all = ["file", "address"])]
     customer_id: Option<String>,
+    /// Erase the one customer who has or had this email address or phone number
+    #[arg(long, conflicts_with = "file")]
+    address: Option<String>,
     /// CSV, JSON or .xlsx file that lists the customers to erase
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
@@ -67,8 +71,11 @@ impl CustomerEraseArgs {
         if let Some(file) = &self.file {
             return self.erase_all(connection, self.read(file)?).await;
         }
-        let customer = self.customer_id.as_deref().unwrap_or_default();
-        self.refuse_addresses(connection, &[customer]).await?;
+        let customer = &match &self.address {
+            Some(address) => Holders::find_only(connection, address).await?,
+            None => self.customer_id.clone().unwrap_or_default(),
+        };
+        self.refuse_addresses(connection, &[customer.as_str()]).await?;
         let (response, visitor) = self.erase(connection, customer).await?;
         let earlier = response.erasure.as_ref().filter(|erasure| erasure.allow_time.is_none());
         let text = match (response.found, self.dry_run, earlier) {

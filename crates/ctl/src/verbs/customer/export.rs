@@ -7,14 +7,20 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::{export, json};
 use serde_json::json;
 
+use super::find::Holders;
 use crate::verbs::paging::Pages;
 use crate::{CliError, ClusterConnection, CommandOutput, private_file};
 
 /// Write everything that is stored about a customer to a file.
 #[derive(Debug, clap::Args)]
+#[command(allow_missing_positional = true)]
 pub struct CustomerExportArgs {
     /// ID of the customer
-    customer_id: String,
+    #[arg(required_unless_present = "address", conflicts_with = "address")]
+    customer_id: Option<String>,
+    /// Export the one customer who has or had this email address or phone number
+    #[arg(long)]
+    address: Option<String>,
     /// JSON file to write; it is readable only by you, and appears only when it is complete
     file: PathBuf,
     /// Write only the events, oldest first, as lines that `baton event import` reads
@@ -26,7 +32,11 @@ pub struct CustomerExportArgs {
 
 impl CustomerExportArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { customer_id, file, events: only_events } = self;
+        let Self { customer_id, address, file, events: only_events } = self;
+        let customer_id = match address {
+            Some(address) => Holders::find_only(connection, &address).await?,
+            None => customer_id.unwrap_or_default(),
+        };
         let mut whole = pb::ExportCustomerResponse::default();
         let request = pb::ExportCustomerRequest { customer_id: customer_id.clone(), ..Default::default() };
         let mut pages = Pages::for_customer(connection, &customer_id, request);
