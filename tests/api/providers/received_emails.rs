@@ -150,6 +150,17 @@ async fn a_suspected_bounce_stops_receipts_only_after_another_on_a_later_day() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_customers_reply_to_a_forwarded_email_is_their_own() {
+    let relay = RelayFixture::with_webhook().await;
+    let caller = &relay.fixture.operator;
+    let answers = format!("In-Reply-To: {}", relay.send("ada", "news").await);
+    caller.run("event send ben --trait email=ben@example.org").await;
+    relay.receive("ben@example.org", &answers, "Forwarded").await;
+    assert!(thread(caller, "ben").await.to_string().contains("Forwarded"));
+    assert!(!caller.run("customer timeline ada -o json").await.contains("Forwarded"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_reply_from_another_address_is_shown_but_speaks_for_nobody() {
     let relay = RelayFixture::with_webhook().await;
     let caller = &relay.fixture.operator;

@@ -85,7 +85,8 @@ impl ProviderCallbacks {
         let is_own = own_address.is_some_and(|own| bare_address(&own).eq_ignore_ascii_case(reply.from.as_str()));
         let reply_to =
             reply.reply_to.as_ref().filter(|address| **address != reply.from && (is_own || holders.is_empty()));
-        let outcome = if let Some(outcome) = Box::pin(self.ingest_by_reference(reply, &event, &holders)).await? {
+        let outcome = if let Some(outcome) = Box::pin(self.ingest_by_reference(reply, &event, &holders, is_own)).await?
+        {
             Ok(outcome)
         } else if let Some(address) = reply_to {
             Box::pin(self.ingest_by_reply_to(reply, address, event, age)).await?
@@ -111,12 +112,13 @@ impl ProviderCallbacks {
         })
     }
 
-    /// Gives an email to the customer whose message it answers. Returns `None` if there is no such customer.
+    /// Applies an email that answers a customer's message. Returns `None` if there is no such customer.
     async fn ingest_by_reference(
         &self,
         reply: &InboundReply,
         event: &Event,
         holders: &[CustomerId],
+        is_own_address: bool,
     ) -> Result<Option<ReplyIngestion>, InternalCallError> {
         let answered = reply.answers.iter().find_map(|reference| self.links.open_reference(reference));
         // A pending sign-up expires, and is not the customer whom its confirmation has subscribed.
@@ -129,8 +131,13 @@ impl ProviderCallbacks {
             }
             return Ok(Some(outcome));
         }
-        // The customer may have forwarded the email, so the sender does not speak for them.
-        self.ingest_unverified(&customer, reply, event).await.map(Some)
+        // The customer may have forwarded the email, so the sender does not speak for them. A sender who is a customer
+        // keeps their own words, so that their export has them and their erasure removes them.
+        let holders = AddressHolders(holders.to_vec());
+        match retry(|| self.calls.resolve(&holders)).await?.filter(|owner| !owner.is_shared && !is_own_address) {
+            Some(author) => self.ingest(&author.id, event.clone()).await.map(Some),
+            None => self.ingest_unverified(&customer, reply, event).await.map(Some),
+        }
     }
 
     /// Gives an email to the person in its `Reply-To`, where a contact form names its visitor. Anyone can type a
