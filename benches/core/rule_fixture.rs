@@ -86,6 +86,7 @@ pub fn event(number: u64, at: Timestamp) -> StoredEvent {
         occurred_at: at,
         received_at: at,
         historical: false,
+        origin: None,
         properties: fields(&json!({"order_id": number.to_string(), "quantity": 2, "total": 17.5})).into(),
         context: EncodedFields::default(),
     }

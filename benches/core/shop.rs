@@ -150,6 +150,7 @@ pub fn event(id: &str, kind: EventKind, name: &str, object: &serde_json::Value) 
     CustomerCommand::Ingest(Box::new(Event {
         message_id: MessageId::new(id).expect("it is short"),
         former_message_id: None,
+        origin: None,
         kind,
         name: EventName::new(name).expect("it is short"),
         client_timestamp: None,

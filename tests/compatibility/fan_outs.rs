@@ -32,7 +32,7 @@ fn rows_of_format_10_match_golden_bytes() {
         sequence: 7,
         version: DefinitionsVersion(2),
         content_hash: "ab".to_owned(),
-        event: Some(event),
+        event: Some(baton_model::event::Event { origin: None, ..event }),
     };
     rows.extend(fan_outs::writes("f", &fan_out));
 

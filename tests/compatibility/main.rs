@@ -16,6 +16,7 @@ mod feed;
 mod golden;
 mod merges;
 mod messages;
+mod origins;
 mod outbox;
 mod providers;
 mod released;

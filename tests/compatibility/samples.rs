@@ -70,7 +70,7 @@ pub fn pause() -> SendingPause {
     SendingPause { by: id("ops"), reason: "asked".to_owned(), since: at(1), until: Some(at(2)) }
 }
 
-fn event(number: u64, kind: EventKind) -> Arc<StoredEvent> {
+pub fn event(number: u64, kind: EventKind) -> Arc<StoredEvent> {
     Arc::new(StoredEvent {
         number: InputNumber(number),
         message_id: id(&format!("m-{number}")),
@@ -80,6 +80,7 @@ fn event(number: u64, kind: EventKind) -> Arc<StoredEvent> {
         occurred_at: Timestamp::from_millisecond(-1_000).unwrap(),
         received_at: at(3),
         historical: true,
+        origin: None,
         properties: fields().into(),
         context: EncodedFields::from_iter([("locale".to_owned(), "cs-CZ".into())]),
     })

@@ -73,6 +73,7 @@ fn parked_event_matches_golden_bytes() {
     let event = Event {
         message_id: "m-1".parse().unwrap(),
         former_message_id: Some("m-0".parse().unwrap()),
+        origin: None,
         kind: EventKind::Track,
         name: "Seen".parse().unwrap(),
         client_timestamp: Some("1970-01-01T00:00:10Z".to_owned()),

@@ -96,5 +96,6 @@ fn parse_event(event: Option<pb::Event>, set: &CustomerSet) -> Result<Event, Req
     if let Some(field) = ["device", "locale", "timezone"].into_iter().find(|field| event.context.contains(field)) {
         return Err(invalid(&format!("`context.{field}` would change the profile of every member: remove it")));
     }
-    Ok(Event { context: event.context.with(FAN_OUT, Value::Bool(true)), ..event })
+    // The origin is set for each member, because the stored fan-out may be read by a node of the last release.
+    Ok(Event { context: event.context.with(FAN_OUT, Value::Bool(true)), origin: None, ..event })
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use baton_customer::CustomerCommand;
 use baton_model::access::{AccessRequirement, Role};
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::SendId;
 use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage, InboxPosition};
@@ -264,6 +265,7 @@ fn dismissal_event(send: SendId) -> Event {
     Event {
         message_id: format!("dismissed-{send}").parse().expect("the id is valid"),
         former_message_id: None,
+        origin: Some(EventOrigin::Recipient),
         kind: EventKind::Track,
         name: DISMISSED.parse().expect("the name is valid"),
         client_timestamp: None,

@@ -325,10 +325,9 @@ impl EventLog {
         known.any(|known| {
             let age = at.duration_since(known.received_at);
             let same_time = event.client_timestamp.is_some() && known.client_timestamp == event.client_timestamp;
-            let is_same = same_time
-                || baton_model::survey::is_answer_id(id)
-                || id.as_str().starts_with(baton_model::confirmation::CONFIRMATION_ID_PREFIX);
-            age <= settings.dedup_retention || (is_same && age <= settings.history_retention)
+
+            age <= settings.dedup_retention
+                || ((same_time || known.origin().counts_once()) && age <= settings.history_retention)
         })
     }
 }

@@ -66,7 +66,7 @@ pub use event_log::on_disk::EventsOnDisk;
 pub use event_log::rule_state::CHECKPOINT_INPUTS;
 pub use failures::{DecisionFailure, DecisionFailures, ParkedState};
 pub use history_row::{EventArrival, HistoryInput, HistoryRow, MessageReport};
-pub use merge::subscribers::{identity_from_history, is_unverified};
+pub use merge::subscribers::{identity_from_history, is_verified, needs_history};
 pub use merge::{CrossCustomerRequest, CrossCustomerTask, MergeBatch, MergeStep, explain_merge_refusal};
 pub use phases::goals::goal_value;
 pub use phases::measures::histogram_bounds;

@@ -17,6 +17,7 @@ pub(crate) mod ticket;
 use self::imported::ImportedConsent;
 use baton_model::customer_set::{GROUP_TRAIT, LISTS_TRAIT};
 use baton_model::event::{Event, EventKind, IMPORTED};
+use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::{ALL_TOPICS, Profile, StatedFact};
@@ -131,6 +132,9 @@ pub(crate) fn is_backfill(event: &Event) -> bool {
 
 /// Replaces the customer's profile, updates the records of changed addresses, and notes which facts have changed.
 pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
+    if !turn.supports(DataFormat::ORIGINS) {
+        profile.read_proofs_from_sources();
+    }
     crate::merge::subscribers::observe_profile(turn, &mut profile);
     let before = &turn.state.profile;
     profile.keep_address_times(before);
@@ -164,7 +168,9 @@ pub fn statement_of(event: &Event, at: Timestamp) -> Result<Option<PreferenceSta
     } else {
         StatementBasis::Live
     };
-    Ok(Some(PreferenceStatement { value: parse(&event.properties)?, at, source: source(&event.properties), authority }))
+    let value = parse(&event.properties)?;
+    let confirmed_on = event.origin().confirmed_on();
+    Ok(Some(PreferenceStatement { value, at, source: source(&event.properties), authority, confirmed_on }))
 }
 
 /// Whether an imported event has no timestamp, or one in the future.

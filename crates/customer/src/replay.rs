@@ -413,6 +413,7 @@ fn to_incoming_event(event: &StoredEvent, traits: Fields) -> Event {
     Event {
         message_id: event.message_id.clone(),
         former_message_id: None,
+        origin: event.origin,
         kind: event.kind,
         name: event.name.clone(),
         client_timestamp: event.client_timestamp.clone(),

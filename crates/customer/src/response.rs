@@ -274,6 +274,7 @@ impl EventRejection {
             .parse()
             .ok()?,
             former_message_id: None,
+            origin: None,
             kind: EventKind::Track,
             name: EVENT_REJECTED.parse().ok()?,
             client_timestamp: None,

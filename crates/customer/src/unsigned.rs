@@ -9,6 +9,8 @@ use std::sync::LazyLock;
 use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_model::customer_set::LISTS_TRAIT;
+use baton_model::event::EventOrigin;
+use baton_model::event::UNSIGNED_ID_PREFIX;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
 use baton_model::history::StoredEvent;
 use baton_model::inbox;
@@ -49,11 +51,6 @@ const GUARDED_TRAITS: [&str; 2] = ["preferred_channel", LISTS_TRAIT];
 /// The traits that can complete a national phone number, each with the path to the country within it.
 const COUNTRY_TRAITS: [(&str, &[&str]); 3] = [("address", &["country"]), ("country", &[]), ("locale", &[])];
 
-/// The prefix of the message id. It keeps a stranger from making a service's event a duplicate by using its id first.
-/// It also marks the event wherever it goes: to another node, into the events that are stored for a later decision, and
-/// into the history that is replayed.
-const ID_PREFIX: &str = "unsigned:";
-
 /// One channel of each type whose address is known without a document. These addresses are protected before a channel
 /// is published.
 static BUILT_IN: LazyLock<[Channel; 3]> = LazyLock::new(|| {
@@ -72,9 +69,10 @@ pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<S
         let advice = "set `context.userHash` to the signature of the user id, or send the event from a server";
         return Err(refuse("name", format!("`{}` is not accepted unsigned from a browser: {advice}", event.name)));
     }
-    event.message_id = MessageId::new(&format!("{ID_PREFIX}{}", event.message_id.as_str()))
+    event.message_id = MessageId::new(&format!("{UNSIGNED_ID_PREFIX}{}", event.message_id.as_str()))
         .map_err(|error| refuse("message_id", error.to_string()))?;
     event.historical = true;
+    event.origin = Some(EventOrigin::UnsignedBrowser);
     let mut removed = remove_guarded_traits(event, taxonomy);
     removed.extend(device::remove_token(&mut event.context));
     Ok(removed)
@@ -82,12 +80,12 @@ pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<S
 
 /// Whether [`restrict_unsigned`] has marked the event.
 pub(crate) fn is_unsigned(event: &Event) -> bool {
-    event.historical && event.message_id.as_str().starts_with(ID_PREFIX)
+    event.historical && event.origin() == EventOrigin::UnsignedBrowser
 }
 
 /// Whether a stored event was unsigned.
 pub fn was_unsigned(event: &StoredEvent) -> bool {
-    event.historical && event.message_id.as_str().starts_with(ID_PREFIX)
+    event.historical && event.origin() == EventOrigin::UnsignedBrowser
 }
 
 /// The profile after an unsigned event; `None` if it stays the same. Whatever would change an address is removed from
@@ -209,6 +207,7 @@ mod tests {
         Event {
             message_id: MessageId::new("order-1").unwrap(),
             former_message_id: None,
+            origin: None,
             kind,
             name: EventName::new(name).unwrap(),
             client_timestamp: None,

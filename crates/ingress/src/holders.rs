@@ -10,6 +10,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{CustomerNotice, SuppressionError, SuppressionList};
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::suppression::{CanonicalAddress, LIFTED, LIFTED_CHANNELS};
 use baton_model::taxonomy::ChannelKind;
@@ -131,6 +132,7 @@ fn event(customer: CustomerId, name: &str, property: &str, value: Value, timesta
     let event = Event {
         message_id: uuid::Uuid::new_v4().to_string().parse().expect("a UUID is an id"),
         former_message_id: None,
+        origin: Some(EventOrigin::Baton),
         kind: EventKind::Track,
         name: name.parse().expect("the event name is a valid constant"),
         client_timestamp: None,

@@ -23,6 +23,7 @@ use baton_delivery::links::{MessageLinks, UnsubscribeTarget};
 use baton_journey::definitions::Definitions;
 use baton_model::brand::Brand;
 use baton_model::confirmation::Confirmation;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::profile::{ALL_TOPICS, StatedFact, Subscription};
 use baton_model::reason::ReasonCode;
@@ -381,6 +382,7 @@ fn event(id: &str, name: &str, properties: &[(&str, &str)]) -> Event {
     Event {
         message_id: id.parse().expect("the id is short enough and has only valid characters"),
         former_message_id: None,
+        origin: Some(EventOrigin::Recipient),
         kind: EventKind::Track,
         name: name.parse().expect("the event name is a valid constant"),
         client_timestamp: None,

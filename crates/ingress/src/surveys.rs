@@ -7,6 +7,7 @@ use std::time::Duration;
 use baton_api::internal_client::{InternalCallError, InternalClient, SentMessage};
 use baton_control::definitions::DefinitionStore;
 use baton_delivery::links::MessageLinks;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::survey::{SURVEY_ANSWERED, SurveyQuestion, answer_id};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -114,6 +115,7 @@ async fn record(
     let event = Event {
         message_id: answer_id(message.id),
         former_message_id: reply,
+        origin: Some(EventOrigin::SurveyAnswer),
         kind: EventKind::Track,
         name: SURVEY_ANSWERED.parse().expect("the event name is a valid constant"),
         client_timestamp: None,

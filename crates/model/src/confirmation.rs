@@ -1,11 +1,9 @@
 //! Double opt-in: a consent that counts only after the recipient of a message has confirmed it.
 
-use crate::suppression::SUPPRESSIBLE_KINDS;
 use crate::taxonomy::ChannelKind;
 use crate::text_id::{PurposeId, TopicId};
 
-/// The prefix of the `message_id` of confirmation events. A repeat of such an event is a duplicate, however late it
-/// arrives.
+/// The prefix of the `message_id` and of the `source` of confirmation events.
 pub const CONFIRMATION_ID_PREFIX: &str = "double opt-in by ";
 
 /// The prefix of the id of a pending sign-up, which is stored like a customer but has no address in its profile.
@@ -48,15 +46,9 @@ pub fn proven_trait(kind: ChannelKind) -> Option<&'static str> {
     }
 }
 
-/// Returns the type of channel of a double opt-in, given the source of its statement.
-pub fn confirmed_on(source: &str) -> Option<ChannelKind> {
-    let rest = source.strip_prefix(CONFIRMATION_ID_PREFIX)?;
-    SUPPRESSIBLE_KINDS.into_iter().find(|kind| rest.starts_with(kind.name()))
-}
-
-/// Whether an opt-in from this source is about a type of channel. A double opt-in is only about its own.
-pub fn covers_channel(source: &str, kind: ChannelKind) -> bool {
-    confirmed_on(source).is_none_or(|confirmed| confirmed == kind.suppression_kind())
+/// Whether an opt-in is about a type of channel. A double opt-in is only about the one on which it was confirmed.
+pub fn covers_channel(confirmed_on: Option<ChannelKind>, kind: ChannelKind) -> bool {
+    confirmed_on.is_none_or(|confirmed| confirmed == kind.suppression_kind())
 }
 
 /// Normalises the spellings that usually reach one inbox: `ada+news@` becomes `ada@`. Gmail also ignores dots.

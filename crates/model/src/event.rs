@@ -1,11 +1,15 @@
 //! An event: something that happened to a customer, in the shape of the Segment specification.
 
+mod origin;
+
 use std::borrow::Cow;
 
 use jiff::Timestamp;
 
 use crate::text_id::{EventName, MessageId};
 use crate::value::{EncodedFields, Fields, weight};
+
+pub use self::origin::{EventOrigin, UNSIGNED_ID_PREFIX, confirmed_on};
 
 /// The event that Baton adds when a provider reports a customer's reply.
 pub const MESSAGE_RECEIVED: &str = "Message Received";
@@ -68,6 +72,8 @@ pub struct Event {
     pub message_id: MessageId,
     /// Another id under which the same event may have been sent before.
     pub former_message_id: Option<MessageId>,
+    /// Where it comes from. Read it with [`Self::origin()`], because it is `None` below data format 11.
+    pub origin: Option<EventOrigin>,
     /// The type of call.
     pub kind: EventKind,
     /// The name that rules and journeys match: that of a track, page or screen call, or else the name of the kind.

@@ -29,6 +29,14 @@ impl DataFormat {
     pub const DELIVERY_REVIEW: Self = Self(11);
     /// A bounce can stop only marketing.
     pub const SUSPECTED_BOUNCES: Self = Self(11);
+    /// An event is stored with its origin, and a statement with its proof.
+    pub const ORIGINS: Self = Self(11);
+    /// A profile records that its email address is proven.
+    pub const PROVEN_CLAIMS: Self = Self(11);
+    /// Neither a `Send` nor an undated repetition displaces an address.
+    pub const KEPT_ADDRESSES: Self = Self(11);
+    /// A permission event applies however its names are spelt, and an event that reuses the id of another is rejected.
+    pub const NO_LOST_OPT_OUTS: Self = Self(11);
 }
 
 impl fmt::Display for DataFormat {

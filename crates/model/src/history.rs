@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use crate::event::EventKind;
+use crate::event::{EventKind, EventOrigin};
 use crate::small_map::SmallMap;
 use crate::text_id::{EventName, MessageId};
 use crate::value::EncodedFields;
@@ -38,6 +38,8 @@ pub struct StoredEvent {
     pub received_at: Timestamp,
     /// Whether the event triggered nothing, because it was marked historical or was older than `trigger.max_age`.
     pub historical: bool,
+    /// Where it came from. Read it with [`Self::origin()`], because it is `None` below data format 11.
+    pub origin: Option<EventOrigin>,
     /// The details of the event, such as an order's total.
     pub properties: EncodedFields,
     /// The circumstances, such as device and locale.

@@ -48,6 +48,8 @@ pub enum IdentityStatus {
     Unverified,
     /// A service has stated the address, and so *claims* it for this id.
     Claimed,
+    /// The claim is proven, by a service's `email_verified: true` or by a confirmation link. Only such a claim merges.
+    Proven,
     /// Provisional, and known only because the address has written to us. That subscribes to nothing.
     Sender,
 }
@@ -60,6 +62,7 @@ impl IdentityStatus {
             Self::Unknown | Self::Unclaimed => "unclaimed",
             Self::Unverified => "unverified",
             Self::Claimed => "claimed",
+            Self::Proven => "proven",
             Self::Sender => "sender",
         }
     }

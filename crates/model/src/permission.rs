@@ -133,7 +133,7 @@ impl CustomerRecipient<'_> {
         let statement = self.profile.opt_in(topic, kind)?;
         let owns_address = !self.id.is_visitor()
             && (kind != ChannelKind::Email || self.profile.identity != IdentityStatus::Unverified);
-        let is_identified = owns_address || statement.confirmed_on().is_some();
+        let is_identified = owns_address || statement.confirmed_on.is_some();
         (is_identified && statement.authority.proves_recipient_action()).then_some(statement.at)
     }
 }

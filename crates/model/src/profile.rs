@@ -20,6 +20,7 @@ use crate::identity::IdentityStatus;
 use crate::permission::StatementBasis;
 use crate::redaction::Masked;
 use crate::small_map::SmallMap;
+use crate::taxonomy::ChannelKind;
 use crate::text_id::{ChannelId, CustomerId, Owner, PurposeId, TicketId, TopicId};
 use crate::value::{Fields, Value, weight};
 
@@ -107,12 +108,14 @@ pub struct StatedFact<T> {
     pub source: String,
     /// How the value was obtained, which determines whether an opt-in can reverse an opt-out.
     pub authority: StatementBasis,
+    /// The type of channel on which the recipient has confirmed it, if it is a double opt-in.
+    pub confirmed_on: Option<ChannelKind>,
 }
 
 impl<T> StatedFact<T> {
     /// Creates a fact with the basis [`StatementBasis::Live`].
     pub fn new(value: T, at: Timestamp, source: impl Into<String>) -> Self {
-        Self { value, at, source: source.into(), authority: StatementBasis::Live }
+        Self { value, at, source: source.into(), authority: StatementBasis::Live, confirmed_on: None }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::text_id::MessageId;
 pub const SURVEY_ANSWERED: &str = "Survey Answered";
 
 /// The prefix of an answer event's `message_id`. A second answer is a duplicate, however late it arrives.
-const ANSWER_ID_PREFIX: &str = "survey answer to ";
+pub(crate) const ANSWER_ID_PREFIX: &str = "survey answer to ";
 
 /// A survey question that a message asks. The template gets a link for each answer, and a number at the start of a text
 /// reply also counts. The first answer becomes the event `Survey Answered`.
@@ -45,11 +45,6 @@ impl SurveyQuestion {
 /// Returns the `message_id` of the event that answers the question in this message.
 pub fn answer_id(send: SendId) -> MessageId {
     format!("{ANSWER_ID_PREFIX}{send}").parse().expect("the prefix and a send id form a valid message id")
-}
-
-/// Returns whether a message id is that of an answer.
-pub fn is_answer_id(id: &MessageId) -> bool {
-    id.as_str().starts_with(ANSWER_ID_PREFIX)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 mod batch;
 mod blocked_customers;
 pub mod event_result;
+mod origins;
 pub mod router;
 pub(crate) mod server;
 mod stream;
@@ -50,7 +51,11 @@ impl EventService {
             check_workspace(request.workspace)?;
             // A customer is parked while their decisions are suspended after repeated failures.
             let when_parked = if request.store_if_parked { ParkedEventPolicy::Store } else { ParkedEventPolicy::Retry };
-            let events = request.events.into_iter().map(|event| event.map(batch::to_ingest_event)).collect();
+            let mut events: Vec<_> =
+                request.events.into_iter().map(|event| event.map(batch::to_ingest_event)).collect();
+            if !self.router.forwarder.may_forward() {
+                origins::restore(metadata, &mut events);
+            }
             let BatchResults { results, hints } = batch::ingest(&self.router, events, when_parked, deadline).await;
             event_result::record_metrics(&*self.observer, &results);
             Ok(pb::IngestResponse { results: results.iter().map(event_result::to_pb).collect(), hints })

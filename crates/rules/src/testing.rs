@@ -89,6 +89,7 @@ pub(crate) fn stored_event(name: &str, number: u64, at: Timestamp, properties: &
         occurred_at: at,
         received_at: at,
         historical: false,
+        origin: None,
         properties: fields(properties).into(),
         context: EncodedFields::default(),
     }

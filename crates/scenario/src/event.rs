@@ -40,6 +40,7 @@ pub(crate) fn parse(line: &ScenarioLine, kind: EventKind, now: Timestamp, zone: 
     let event = Event {
         message_id: MessageId::new(&id)?,
         former_message_id: None,
+        origin: None,
         kind,
         name: EventName::new(&name).context("write the name of the event after `event`")?,
         client_timestamp: named("@timestamp").cloned(),

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::time::to_millis;
@@ -246,9 +247,10 @@ impl EventMapping {
         let mut object = |field, shape: &'a Option<FieldTemplate>| {
             shape.as_ref().map_or_else(|| Ok(Fields::new()), |shape| shape.object(field, evaluator))
         };
-        let event = Event {
+        let mut event = Event {
             message_id,
             former_message_id,
+            origin: None,
             kind,
             name,
             client_timestamp: timestamp.map(|timestamp| timestamp.to_string()),
@@ -259,6 +261,7 @@ impl EventMapping {
             context: object("context", &self.context)?.into(),
             traits: object("traits", &self.traits)?,
         };
+        event.origin = Some(EventOrigin::from_service(&event));
         if evaluator.copied > COPIED_WEIGHT_MAX || event.weight() > Event::WEIGHT_MAX {
             let max = Event::WEIGHT_MAX;
             let reason = format!("the event is larger than {max} bytes: map only the fields that your rules read");

@@ -47,6 +47,7 @@ pub mod erasures;
 mod event_index;
 pub mod event_names;
 mod event_pages;
+mod events;
 mod experiments;
 pub mod expiry;
 mod failures;

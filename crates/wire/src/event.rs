@@ -5,6 +5,7 @@ mod direct;
 
 use std::fmt;
 
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::identity::{ANONYMOUS_ID, VISITOR_PREFIX};
 use baton_model::text_id::{CustomerId, EventName, MessageId, TextIdError};
@@ -92,10 +93,12 @@ impl<'a> RawEvent<'a> {
             sent_at,
             historical: self.historical,
             former_message_id: former_message_id(self.former_message_id)?,
+            origin: None,
             properties: self.properties?,
             context: self.context?,
             traits: self.traits?.to_fields(),
         };
+        event.origin = Some(EventOrigin::from_service(&event));
         check_weight(&event)?;
 
         let named = trimmed(self.customer_id);

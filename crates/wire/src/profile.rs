@@ -60,9 +60,10 @@ pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, StatedFact<Su
         let value = known.into_iter().find(|known| subscription_name(*known) == statement.value)?;
         let at = instant::from_pb(statement.time?).ok()?;
         let authority = if statement.unproven() { StatementBasis::Undated } else { StatementBasis::Live };
+        let confirmed_on = SUPPRESSIBLE_KINDS.into_iter().find(|kind| kind.name() == statement.confirmed_on());
         Some((
             TopicId::new(&statement.subject).ok()?,
-            StatedFact { value, at, authority, source: statement.source.clone() },
+            StatedFact { value, at, authority, source: statement.source.clone(), confirmed_on },
         ))
     };
     customer.subscriptions.iter().filter_map(stated).collect()
@@ -129,6 +130,7 @@ fn devices(profile: &Profile) -> Vec<pb::Device> {
 
 fn statements<Id: Display, T>(stated: &SmallMap<Id, StatedFact<T>>, word: impl Fn(&T) -> String) -> Vec<pb::Statement> {
     let statement = |(id, stated): (&Id, &StatedFact<T>)| pb::Statement {
+        confirmed_on: stated.confirmed_on.map(|kind| kind.name().to_owned()),
         subject: id.to_string(),
         value: word(&stated.value),
         time: Some(instant::to_pb(stated.at)),

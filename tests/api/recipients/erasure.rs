@@ -204,7 +204,10 @@ async fn an_import_with_new_ids_takes_an_erased_person_only_after_they_have_retu
     shop.sign_up("ada@example.org").await;
     shop.ingest([traits("crm-ben", &json!({"email": "ben@example.org"}))]).await;
     for name in ["ada", "ben"] {
-        let result = shop.import_subscriber(&format!("{name}@example.org"), &format!("crm-{name}")).await;
+        let contact = json!({"email": format!("{name}@example.org"), "customer_id": format!("crm-{name}"),
+            "subscribed": true, "traits_json": json!({"email_verified": true}).to_string()});
+        let request = json!({"contacts": [contact], "topics": ["offers"], "name": "list.csv", "by": "sam"});
+        let result = shop.call("Contact/Import", &request).await["results"][0].take();
         assert_eq!(result["change"], "CONTACT_CHANGE_UPDATED", "{result}");
     }
 }

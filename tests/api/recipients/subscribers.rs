@@ -51,15 +51,20 @@ impl RecipientFixture {
         assert_eq!(curl(&[&url, "-H", &visitor, "--data", &format!("email={email}")], b"").await.status, 200);
     }
 
-    /// Submits the form, and confirms with a double click.
+    /// Submits the form, and confirms.
     pub async fn sign_up(&self, email: &str) {
         let earlier = self.received_so_far(email).len();
         self.submit_form(email).await;
         let request =
             eventually("the request to confirm", async || self.received_so_far(email).get(earlier).cloned()).await;
-        let page = self.follow(&request, None).await;
+        self.confirm(&request).await;
+    }
+
+    /// Opens the confirmation link of a message, and confirms with a double click.
+    async fn confirm(&self, request: &DeliveredMessage) {
+        let page = self.follow(request, None).await;
         let form = format!("agreed={}", page.split_once("value=\"").unwrap().1.split('"').next().unwrap());
-        join_all([(); 2].map(|()| self.follow(&request, Some(&form)))).await;
+        join_all([(); 2].map(|()| self.follow(request, Some(&form)))).await;
     }
 
     async fn identity(&self, id: &str) -> Value {
@@ -104,17 +109,83 @@ async fn only_a_server_claims_an_address_and_only_from_a_provisional_customer() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_a_proven_claim_absorbs_a_subscriber() {
+    let confirm = "---
+{kind: Journey, id: ask, category: transactional, entry: {event: Ask}, steps: [
+  {id: ask, message: {channel: email, template: ask, confirm: {purpose: ads}}}]}
+---
+{kind: Template, id: ask, subject: Confirm, text: '{{ context.mark }} {{ message.confirm_url }}'}";
+    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", &[FORM, confirm].concat()).await;
+    let address = |id: &str| format!("{id}@example.org");
+    let apart = ["stated", "moved", "late", "forged"];
+    for id in apart.into_iter().chain(["confirmed", "imported"]) {
+        shop.import_subscriber(&address(id), "").await;
+    }
+    let proof = json!({"purpose": "ads", "status": "granted", "source": "double opt-in by email", "address": address("forged")});
+    let earlier = (now() - SignedDuration::from_hours(1)).to_string();
+    shop.ingest([
+        traits("stated", &json!({"email": address("stated")})),
+        traits("moved", &json!({"email": "own@example.org", "email_verified": true})),
+        traits("moved", &json!({"email": address("moved")})),
+        traits("late", &json!({"email": address("late")})),
+        pb::Event { timestamp: earlier, ..traits("late", &json!({"email_verified": true})) },
+        traits("forged", &json!({"email": address("forged")})),
+        event("forged", "Consent Changed", &proof),
+        traits("confirmed", &json!({"email": address("confirmed")})),
+    ])
+    .await;
+    let problem = shop.import_subscriber(&address("imported"), "imported").await["problem"].to_string();
+    assert!(problem.contains("email_verified"), "{problem}");
+
+    let request = shop.trigger("confirmed", "Ask").await.remove(0);
+    shop.confirm(&request).await;
+    shop.until_merged(&address("confirmed"), "confirmed").await;
+    assert_eq!(shop.identity("confirmed").await, "proven");
+    assert_eq!(join_all(apart.map(|id| shop.identity(id))).await, ["claimed"; 4]);
+    let preview = shop.operator.run("customer merge --subscribers --dry-run").await;
+    assert!(preview.contains("would merge 0 of 0"), "{preview}");
+    for (id, proof) in [("forged", None), ("confirmed", Some("email"))] {
+        assert_eq!(shop.customer(id).await.unwrap().consents[0].confirmed_on.as_deref(), proof);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_up_proves_nothing_about_the_account_that_has_its_address() {
+    let shop = RecipientFixture::start(FORM).await;
+    shop.ingest([traits("stranger", &json!({"email": "ada@example.org"}))]).await;
+    shop.sign_up("ada@example.org").await;
+    assert_eq!(shop.identity("stranger").await, "claimed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_history_proves_a_claim_that_format_10_has_recorded() {
+    let shop = RecipientFixture::with_settings("cluster.format_max = 10", FORM).await;
+    for (id, is_verified) in [("ada", json!(true)), ("ben", Value::Null)] {
+        let email = format!("{id}@example.org");
+        shop.import_subscriber(&email, "").await;
+        shop.ingest([traits(id, &json!({"email": email, "email_verified": is_verified}))]).await;
+    }
+    assert_eq!(shop.identity("ada").await, "claimed");
+    shop.operator.run("customer merge --subscribers").await;
+    shop.until_merged("ada@example.org", "ada").await;
+    assert_eq!(shop.identity("ben@example.org").await, "provisional");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_command_merges_the_pairs_that_are_certain() {
     let shop = RecipientFixture::start(FORM).await;
     for (mailbox, ids) in [("ada", &["ada"][..]), ("home", &["ben", "cleo"])] {
         let email = format!("{mailbox}@example.org");
         shop.import_subscriber(&email, "").await;
-        shop.ingest(ids.iter().map(|id| traits(id, &json!({"email": email}))).collect::<Vec<_>>()).await;
+        shop.ingest(
+            ids.iter().map(|id| traits(id, &json!({"email": email, "email_verified": true}))).collect::<Vec<_>>(),
+        )
+        .await;
     }
     let (Ok(health) | Err(health)) = shop.operator.try_run("cluster health").await;
     assert!(health.contains("--merge-subscribers on"), "{health}");
     let preview = shop.operator.run("customer merge --subscribers --dry-run").await;
-    assert!(preview.contains("would merge 1 of 1") && preview.contains("`cleo` has claimed"), "{preview}");
+    assert!(preview.contains("would merge 1 of 1") && preview.contains("`cleo` has proven"), "{preview}");
     assert_eq!(shop.identity("ada@example.org").await, "provisional");
     shop.operator.run("customer merge --subscribers").await;
     shop.until_merged("ada@example.org", "ada").await;
@@ -153,7 +224,7 @@ async fn past_orders_and_recorded_choices_leave_a_subscriber_provisional() {
     let timestamp = (now() - SignedDuration::from_hours(72)).to_string();
     let order = pb::Event { timestamp, historical: true, ..event(address, "Order Completed", &json!({})) };
     shop.ingest([order, consent(address, "granted")]).await;
-    shop.ingest([traits("ada", &json!({"email": address}))]).await;
+    shop.ingest([traits("ada", &json!({"email": address, "email_verified": "t"}))]).await;
     shop.until_merged(address, "ada").await;
 }
 
@@ -165,7 +236,7 @@ async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has
     }
     shop.ingest([
         event("ada@example.org", "Ticket Opened", &json!({"ticket_id": 1})),
-        traits("guest-1", &json!({"email": "ben@example.org"})),
+        traits("guest-1", &json!({"email": "ben@example.org", "email_verified": true})),
     ])
     .await;
     shop.until_merged("ben@example.org", "guest-1").await;
@@ -183,7 +254,8 @@ async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has
 async fn an_existing_id_that_takes_the_address_of_a_contact_counts_as_updated() {
     let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", "").await;
     let import = async |id: &str| {
-        let contacts = [json!({"email": "ada@example.org", "customer_id": id})];
+        let verified = json!({"email_verified": true}).to_string();
+        let contacts = [json!({"email": "ada@example.org", "customer_id": id, "traits_json": verified})];
         let request = json!({"contacts": contacts, "name": "list.csv", "by": "sam"});
         shop.call("Contact/Import", &request).await["results"][0]["change"].take()
     };
@@ -205,14 +277,15 @@ async fn an_import_with_ids_is_compared_with_the_subscriber_whom_it_merges() {
     };
     shop.operator.apply("{kind: Segment, id: readers, rule: {consent: ads}}").await;
     import("list.csv", "", json!({"tags": ["vip"], "phone": "+12025550101"})).await;
-    let result = import("shop.csv", "7001", json!({"tags": ["coffee"], "phone": "+12025550199"})).await;
+    let result =
+        import("shop.csv", "7001", json!({"tags": ["coffee"], "phone": "+12025550199", "email_verified": true})).await;
     assert_eq!([&result["change"], &result["customer_id"]], ["CONTACT_CHANGE_UPDATED", "7001"]);
     shop.until_merged("ada@example.org", "7001").await;
     shop.operator.run("suppression undo shop.csv --reason wrong").await;
     let merged = shop.call("Customer/Get", &json!({"customer_id": "7001"})).await;
     assert_eq!(
         merged["traits"],
-        json!({"email": "ada@example.org", "phone": "+12025550101", "tags": ["vip", "coffee"]})
+        json!({"email": "ada@example.org", "email_verified": true, "phone": "+12025550101", "tags": ["vip", "coffee"]})
     );
     assert_eq!(shop.trigger("7001", "offer-email").await.len(), 1, "the earlier consent stays");
 

@@ -98,7 +98,8 @@ pub(crate) async fn unite_a_reader_and_their_account(company: &mut Company) {
     company.cli.run("cluster settings --merge-subscribers on").await;
     let contacts = [json!({"email": "lead@example.com", "subscribed": true})];
     company.act("ContactService/Import", json!({"contacts": contacts, "name": "leads.csv"})).await;
-    company.ingest(vec![identify("lead", "account", &json!({"email": "lead@example.com"}))]).await;
+    let proven = json!({"email": "lead@example.com", "email_verified": true});
+    company.ingest(vec![identify("lead", "account", &proven)]).await;
     let account = async || company.call("CustomerService/Get", json!({"customer_id": "lead"})).await;
     eventually("the account has the consent", async || account().await["consents"].is_array().then_some(())).await;
     company.cli.run("suppression undo leads.csv --reason wrong").await;

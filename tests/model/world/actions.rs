@@ -65,9 +65,8 @@ impl World {
             }
             Operation::ImportAs(id, mailbox) => (
                 "ContactService/Import",
-                import(
-                    json!({"customer_id": self.customer_id(id), "email": self.address(mailbox), "subscribed": true}),
-                ),
+                import(json!({"customer_id": self.customer_id(id), "email": self.address(mailbox), "subscribed": true,
+                        "traits_json": json!({"email_verified": true}).to_string()})),
             ),
             Operation::Merge(secondary, primary) => (
                 "CustomerService/Merge",

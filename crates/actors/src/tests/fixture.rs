@@ -299,6 +299,7 @@ pub(super) fn named_event(customer: &str, id: &str, name: &str) -> IngestEvent {
     let event = Event {
         message_id: MessageId::new(id).unwrap(),
         former_message_id: None,
+        origin: None,
         kind: EventKind::Track,
         name: EventName::new(name).unwrap(),
         client_timestamp: None,

@@ -45,7 +45,7 @@ impl ContactService {
 
     /// Applies each contact to its customer, and returns the number of new entries of the suppression list.
     ///
-    /// A new id that absorbs a subscriber only claims the address. Its row updates the subscriber, so that it is
+    /// A new id that absorbs a subscriber only proves the address. Its row updates the subscriber, so that it is
     /// compared with the traits and the consent that the merged customer will have.
     pub(super) async fn update_customers(
         &self,
@@ -57,6 +57,7 @@ impl ContactService {
         let absorbing: Vec<_> = open.iter_mut().filter(|one| one.subscriber.is_some()).collect();
         let claim = |one: &ContactMatch| pb::Contact {
             update_only: false,
+            traits_json: serde_json::json!({"email_verified": true}).to_string(),
             // That permits the address of an erased person.
             create_only: one.has_opted_in,
             matched_by_address: false,
@@ -108,7 +109,9 @@ impl ContactService {
             let holders = std::slice::from_ref(&*holders);
             let Some(other) = other_holders(&id, holders).pop() else { continue };
             if result.change() == ContactChange::NotFound {
-                let advice = if other.may_be_provisional() { ", or see `cluster.merge_subscribers`" } else { "" };
+                let merging =
+                    ". With `cluster.merge_subscribers`, a row whose `email_verified` is true absorbs a subscriber";
+                let advice = if other.may_be_provisional() { merging } else { "" };
                 result.problem = format!(
                     "customer `{other}` has this address: merge them into the row's id first, or remove the id{advice}"
                 );
@@ -186,7 +189,7 @@ impl ContactService {
                 && others.iter().all(CustomerId::may_be_provisional);
             let first = others.first().cloned();
             let mut is_free = others.is_empty();
-            if !is_free && may_absorb && !baton_customer::is_unverified(&traits_of(contact).unwrap_or_default()) {
+            if !is_free && may_absorb && baton_customer::is_verified(&traits_of(contact).unwrap_or_default()) {
                 let others = Box::pin(self.0.describe(others)).await?;
                 is_free = others.iter().all(Holder::is_provisional);
                 *has_opted_in = others.iter().any(Holder::has_opted_in);

@@ -89,10 +89,10 @@ impl ContactService {
         let (claiming, others): (Vec<_>, Vec<_>) = holders
             .iter()
             .filter(|holder| holder.id != id && !holder.is_provisional())
-            .partition(|holder| holder.claims(subscriber));
+            .partition(|holder| holder.may_absorb(subscriber));
         let (customer, obstacle) = match (&claiming[..], &others[..]) {
             ([only], _) => (only, String::new()),
-            ([first, second, ..], _) => (first, format!("`{}` has claimed the address too", second.id)),
+            ([first, second, ..], _) => (first, format!("`{}` has proven the address too", second.id)),
             ([], [first, ..]) if !subscriber.is_provisional() => (first, "a service has used both ids".to_owned()),
             ([], [first, ..]) => (first, "no server has stated the address as verified for this id".to_owned()),
             ([], []) => return Ok(None),

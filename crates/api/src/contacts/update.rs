@@ -7,6 +7,7 @@ use baton_control::suppression::imports::ImportEffect;
 use baton_customer::{ImportedConsent, was_tag_removed_after};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::ErasureId;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::identity::{IdentityStatus, MATCHED_BY};
 use baton_model::permission::{
@@ -349,7 +350,9 @@ impl ContactUpdate {
     /// Tags that are added get an event of their own if the file is older than the customer's tags.
     fn into_events(mut self, consent: &ImportedConsent) -> impl Iterator<Item = IngestEvent> {
         let mut context = consent.to_context();
+        let mut origin = EventOrigin::Import;
         if self.is_matched_by_address || self.claims_address() {
+            origin = if self.is_matched_by_address { EventOrigin::ContactByAddress } else { EventOrigin::ContactById };
             context = context.with(MATCHED_BY, if self.is_matched_by_address { "address" } else { "id" }.into());
         }
         let timestamp = self.contact.update_time;
@@ -363,7 +366,13 @@ impl ContactUpdate {
             context = self.tag_changes.add_to_context(context);
         }
         let client_timestamp = timestamp.map(|time| time.to_string());
-        let event = Event { client_timestamp, timestamp, traits: self.traits, ..historical_identify(context) };
+        let event = Event {
+            origin: Some(origin),
+            client_timestamp,
+            timestamp,
+            traits: self.traits,
+            ..historical_identify(context)
+        };
         std::iter::once(event).chain(tags).map(move |event| IngestEvent { customer: self.customer.clone(), event })
     }
 }
@@ -372,6 +381,7 @@ pub(super) fn historical_identify(context: EncodedFields) -> Event {
     Event {
         message_id: uuid::Uuid::new_v4().simple().to_string().parse().expect("a UUID is an id"),
         former_message_id: None,
+        origin: Some(EventOrigin::Import),
         kind: EventKind::Identify,
         name: "identify".parse().expect("the name is valid"),
         client_timestamp: None,

@@ -2,6 +2,7 @@
 
 use baton_customer::{CommandResponse, CustomerCommand, IngestVerdict};
 use baton_model::conversation::{ACTION_MARK, AgentAction};
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
@@ -157,6 +158,7 @@ fn action_event(action: AgentAction, request: &pb::ConversationAction, propertie
     Event {
         message_id: id.to_string().parse().expect("the id is within the length limit"),
         former_message_id: None,
+        origin: Some(EventOrigin::Support),
         kind: EventKind::Track,
         name: action.event_name().parse().expect("the name is valid"),
         client_timestamp: None,

@@ -1,6 +1,7 @@
 //! Changes that a support agent makes for a customer. Each becomes the event that a service would have sent.
 
 use baton_control::system::audit::AuditedCall;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, SUPPORT};
 use baton_model::profile::{ALL_TOPICS, Profile, Subscription};
 use baton_model::suppression::{SuppressionAction, SuppressionStatement};
@@ -141,7 +142,8 @@ pub(super) fn support_event(
         context_json: json!({SUPPORT: {"by": by.as_str(), "reason": reason}}).to_string(),
         ..event
     };
-    Ok(CustomerEvent::try_from(event).map_err(|error| invalid_field("change", error))?.event)
+    let event = CustomerEvent::try_from(event).map_err(|error| invalid_field("change", error))?.event;
+    Ok(Event { origin: Some(EventOrigin::Support), ..event })
 }
 
 fn is_phone(text: &str) -> bool {

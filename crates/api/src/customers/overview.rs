@@ -31,7 +31,8 @@ impl CustomerService {
         response.permissions = self.permissions(&[person]).await.unwrap_or_default().concat();
         if person.profile.identity != IdentityStatus::Unknown {
             person.profile.identity.name().clone_into(&mut response.identity);
-        } else if request.overview {
+        }
+        if request.overview && baton_customer::needs_history(person.profile) {
             let id = id.clone();
             let profile = person.profile.clone();
             let read = move |records: &dyn Records| {

@@ -79,7 +79,14 @@ impl Holder {
 
     /// Whether this customer has claimed the address of a provisional one.
     pub(crate) fn claims(&self, other: &Self) -> bool {
-        self.identity == IdentityStatus::Claimed.name() && other.is_provisional() && self.email == other.email
+        let has_claimed =
+            [IdentityStatus::Claimed.name(), IdentityStatus::Proven.name()].contains(&self.identity.as_str());
+        has_claimed && other.is_provisional() && self.email == other.email
+    }
+
+    /// Whether this customer has proven their claim on the address of a provisional one, and so may absorb them.
+    pub(crate) fn may_absorb(&self, other: &Self) -> bool {
+        self.identity == IdentityStatus::Proven.name() && self.claims(other)
     }
 
     fn from_pb(customer: pb::Customer) -> Option<Self> {
@@ -156,7 +163,7 @@ impl CustomerService {
     }
 
     /// Gives a customer's opt-outs to the holders who stand for one of their addresses. If the setting allows, it also
-    /// begins to merge the provisional ones whose address the customer has claimed.
+    /// begins to merge the provisional ones whose address the customer has proven.
     pub(crate) async fn link_subscribers(&self, id: &CustomerId, holders: &[AddressHolders]) -> Result<(), RpcError> {
         let mut others = other_holders(id, holders);
         if others.is_empty() {
@@ -173,10 +180,10 @@ impl CustomerService {
                 && customer.has_room_for_alias
                 && !settings.is_blocked(&customer.id)
                 && !settings.is_blocked(&other.id);
-            if is_allowed && customer.claims(&other) {
+            if is_allowed && customer.may_absorb(&other) {
                 let by = AuditActor::component("merge_subscribers").owner()?;
                 let cause =
-                    MergeCause::Operator { by, reason: "this id has claimed the subscriber's address".to_owned() };
+                    MergeCause::Operator { by, reason: "this id has proven the subscriber's address".to_owned() };
                 self.call(&customer.id, &MergeCall::Step(MergeStep::Claim { secondary: other.id, cause })).await?;
             }
         }

@@ -1,5 +1,6 @@
 //! Ingests one event for a call about a customer, and reports a refusal as an error of that call.
 
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::permission::{Preference, PreferenceStatement};
 use baton_model::reason::ReasonCode;
@@ -68,6 +69,7 @@ pub(crate) fn opt_out_event(opt_out: &PreferenceStatement) -> Event {
             .parse()
             .expect("the id is within the length limit"),
         former_message_id: None,
+        origin: Some(EventOrigin::Baton),
         kind: EventKind::Track,
         name: name.parse().expect("the name is valid"),
         client_timestamp: Some(opt_out.at.to_string()),

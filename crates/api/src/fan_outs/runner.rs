@@ -10,6 +10,7 @@ use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventWarning};
 use baton_ports::errors::ClusterError;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
@@ -137,6 +138,7 @@ impl FanOutRunner {
         let hasher = position.reached.hasher().clone();
         page.members.retain(|member| !position.reached.contains(&hasher.hash_one(&member.customer_id)));
         let customers = page.members.iter().filter_map(|member| member.customer_id.parse().ok());
+        let event = Event { origin: Some(EventOrigin::FanOut), ..event.clone() };
         let events = customers.map(|customer| IngestEvent { customer, event: event.clone() }).collect();
         let outcomes = self.calls.ingest(events, ParkedEventPolicy::Store, INGEST_TIMEOUT).await;
         let unfinished = outcomes.iter().find_map(|outcome| match outcome {

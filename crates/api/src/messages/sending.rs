@@ -10,6 +10,7 @@ use baton_jobs::unknown_id_error;
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::{JOURNEY_PROPERTY, JOURNEY_STARTED, Journey};
 use baton_model::decision::{DecisionCause, DecisionOutcome};
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventWarning};
 use baton_model::ids::EnrolmentId;
 use baton_model::send::OutboundMessage;
@@ -175,5 +176,6 @@ fn parse(request: pb::SendMessageRequest, journey: &Journey) -> Result<(Correlat
         }
     }
     event.properties = properties.into();
+    event.origin = Some(EventOrigin::Send);
     Ok((key, event))
 }

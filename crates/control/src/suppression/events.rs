@@ -207,7 +207,7 @@ impl SuppressionList {
         let mut lifts = Vec::new();
         for ((opt_in, channel), mut listed) in pairs.into_iter().zip(all) {
             let stated = opt_in.profile.subscription(Some(&opt_in.topic)).filter(|stated| {
-                stated.value == Subscription::Subscribed && covers_channel(&stated.source, channel.kind)
+                stated.value == Subscription::Subscribed && covers_channel(stated.confirmed_on, channel.kind)
             });
             let Some(stated) = stated else { continue };
             for record in &mut listed.own {

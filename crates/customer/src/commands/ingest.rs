@@ -12,7 +12,9 @@ use std::sync::Arc;
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_model::decision::DecisionCause;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::inbox;
 use baton_model::profile::Profile;
@@ -104,6 +106,7 @@ pub(crate) fn ingest_emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<Store
         // The step validated the event, but the profile has reached its size limit since.
         turn.record_limit_reached(Reason::new(rejection.reason, rejection.detail));
     }
+    event.origin = turn.supports(DataFormat::ORIGINS).then_some(EventOrigin::Baton);
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(to_stored_event(event, timing, turn.state.head.next_input, turn.at));
     turn.open_input(
@@ -241,6 +244,7 @@ pub(crate) fn to_stored_event(
         occurred_at: timing.occurred_at,
         received_at: at,
         historical: timing.historical,
+        origin: event.origin,
         properties: event.properties,
         context: event.context,
     }

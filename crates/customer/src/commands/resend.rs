@@ -10,7 +10,8 @@ use baton_journey::step::call::CALL_CHANNEL;
 use baton_journey::template::Template;
 use baton_journey::text::path::DocumentPath;
 use baton_model::decision::DecisionCause;
-use baton_model::event::{EventKind, SUPPORT};
+use baton_model::event::EventKind;
+use baton_model::event::EventOrigin;
 use baton_model::history::{HistorySource, StoredEvent};
 use baton_model::ids::SendId;
 use baton_model::send::{Category, OutboundMessage, SendState};
@@ -112,7 +113,8 @@ pub(super) fn with_corrected_address(
     let by_support = format!("correct {name}:");
     let is_correction = |other: &Arc<StoredEvent>| {
         let is_later = (other.received_at, other.number) > (event.received_at, event.number);
-        let is_by_support = other.context.contains(SUPPORT) && other.message_id.as_str().starts_with(&by_support);
+        let is_by_support =
+            other.origin() == EventOrigin::Support && other.message_id.as_str().starts_with(&by_support);
         other.kind == EventKind::Identify
             && is_later
             && (is_by_support || (may_be_wrong && Some(other.occurred_at) == stated_at))

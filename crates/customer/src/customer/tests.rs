@@ -121,6 +121,7 @@ fn event(id: &str, kind: EventKind, name: &str) -> Event {
     Event {
         message_id: MessageId::new(id).unwrap(),
         former_message_id: None,
+        origin: None,
         kind,
         name: EventName::new(name).unwrap(),
         client_timestamp: None,

@@ -110,7 +110,7 @@ fn inherited(
     if statement.value.is_opt_out() {
         return Some(statement);
     }
-    let confirmed_on = statement.confirmed_on().map(Channel::placeholder);
+    let confirmed_on = statement.confirmed_on.map(Channel::placeholder);
     let is_for_other = match &confirmed_on {
         Some(channel) if is_same_address(turn, channel, &turn.state.profile, theirs) => false,
         Some(channel) if has_other_address(turn, channel, theirs) => true,

@@ -1,18 +1,19 @@
 //! Keeps a customer's [`IdentityStatus`], and asks for the work on *provisional* customers who have the same address:
-//! they get this customer's opt-outs, and are merged once this customer has claimed the address.
+//! they get this customer's opt-outs, and are merged once this customer has proven the address.
 
 use std::sync::Arc;
 
 use baton_governance::destination;
-use baton_journey::journey::JOURNEY_STARTED;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::confirmation::{SIGN_UP_ID_PREFIX, confirmed_on};
 use baton_model::conversation::AgentAction;
-use baton_model::event::{EventKind, FAN_OUT, IMPORTED, MESSAGE_RECEIVED, SUPPORT, UNVERIFIED_MESSAGE_RECEIVED};
+use baton_model::event::EventOrigin;
+use baton_model::event::{EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::identity::{BROWSER_KEY, IdentityStatus, MATCHED_BY, SubscriberMerging, is_from_visitor};
+use baton_model::identity::{IdentityStatus, SubscriberMerging, is_from_visitor};
+use baton_model::inbox::DISMISSED;
 use baton_model::profile::Profile;
-use baton_model::suppression::{BY_LINK, BY_OTHER_ID, BY_PAGE, LIFTED};
+use baton_model::suppression::LIFTED;
 use baton_model::survey::SURVEY_ANSWERED;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
@@ -21,7 +22,6 @@ use baton_model::value::{Fields, Value};
 use super::{CrossCustomerRequest, CrossCustomerTask};
 use crate::profile::{consent, subscription};
 use crate::turn::Turn;
-use crate::unsigned::was_unsigned;
 use crate::{HistoryInput, HistoryRow};
 
 const EMAIL: &str = "email";
@@ -38,6 +38,8 @@ enum Sender {
     Server,
     /// A signed browser or a `Send`, which knows the id, but whose address anyone may have typed.
     IdOnly,
+    /// The customer, who has followed a confirmation link that went to their email address.
+    Confirmation,
     /// A provider, which knows only the address from which a stranger has written.
     FirstMessage,
     /// Baton itself, a support agent or a stranger.
@@ -46,31 +48,26 @@ enum Sender {
 
 impl Sender {
     fn of(event: &StoredEvent, traits: &Fields) -> Self {
-        let context = &event.context;
-        let id = event.message_id.as_str();
-        let is_own_statement = event.properties.text("source").is_some_and(|source| {
-            [BY_LINK, BY_PAGE].contains(&source) || source.starts_with(BY_OTHER_ID) || confirmed_on(source).is_some()
-        });
-        let is_own = is_own_statement
-            || [MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED, SURVEY_ANSWERED, LIFTED, baton_model::inbox::DISMISSED]
-                .contains(&event.name.as_str())
-            || context.contains(SUPPORT)
-            || context.contains(FAN_OUT)
-            || AgentAction::from_event(&event.name, context).is_some();
-        let is_send = event.name.as_str() == JOURNEY_STARTED && id.starts_with("send:");
-        let is_statement = [consent::CHANGED, subscription::CHANGED].contains(&event.name.as_str());
-        match (context.contains(IMPORTED), context.text(MATCHED_BY)) {
-            _ if event.name.as_str() == MESSAGE_RECEIVED && context.contains(MATCHED_BY) => Self::FirstMessage,
-            _ if is_own || was_unsigned(event) || is_from_visitor(context) => Self::Other,
-            _ if is_send || context.contains(BROWSER_KEY) || event.kind == EventKind::Group => Self::IdOnly,
-            _ if id.starts_with(SIGN_UP_ID_PREFIX) => Self::Subscription,
-            (true, Some("id")) => Self::ContactWithId,
-            (true, Some(_)) => Self::Subscription,
+        let name = event.name.as_str();
+        // A service may pass on what a recipient has done.
+        let is_passed_on =
+            [MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED, SURVEY_ANSWERED, LIFTED, DISMISSED].contains(&name);
+        let is_statement = [consent::CHANGED, subscription::CHANGED].contains(&name);
+        match event.origin() {
+            EventOrigin::FirstMessage => Self::FirstMessage,
+            _ if is_passed_on || is_from_visitor(&event.context) => Self::Other,
+            _ if AgentAction::from_event(&event.name, &event.context).is_some() => Self::Other,
+            EventOrigin::Confirmation(ChannelKind::Email) => Self::Confirmation,
+            EventOrigin::Send | EventOrigin::SignedBrowser => Self::IdOnly,
+            EventOrigin::SignUpForm | EventOrigin::ContactByAddress => Self::Subscription,
+            EventOrigin::ContactById => Self::ContactWithId,
+            EventOrigin::Service | EventOrigin::Import if event.kind == EventKind::Group => Self::IdOnly,
             // The past orders of contacts without ids are imported under their addresses, and staff record a
             // subscriber's choices under the only id that they have.
-            (true, None) if !traits.contains_key(EMAIL) => Self::Other,
+            EventOrigin::Import if !traits.contains_key(EMAIL) => Self::Other,
             _ if traits.is_empty() && (event.historical || is_statement) => Self::Other,
-            _ => Self::Server,
+            EventOrigin::Service | EventOrigin::Import => Self::Server,
+            _ => Self::Other,
         }
     }
 }
@@ -79,7 +76,7 @@ impl Sender {
 pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent, traits: &Fields) {
     let profile = &turn.state.profile;
     let is_settled = !turn.id.may_be_provisional() && traits.is_empty() && !event.historical;
-    if is_settled || !is_tracked(turn) {
+    if (is_settled && event.origin().confirmed_on().is_none()) || !is_tracked(turn) {
         return;
     }
     let sender = Sender::of(event, traits);
@@ -90,11 +87,13 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent, traits: &Fields)
     {
         return;
     }
-    let status = status_after(turn.id, profile, sender, traits);
+    let status = status_after(turn.id, profile, sender, event, traits);
+    let is_proven = status == IdentityStatus::Proven;
+    let status = if is_proven && !turn.supports(DataFormat::PROVEN_CLAIMS) { IdentityStatus::Claimed } else { status };
     if status != profile.identity {
         Arc::make_mut(&mut turn.state.profile).identity = status;
         // An import has already looked the address up, and starts the merge itself.
-        turn.output.links_subscribers |= status == IdentityStatus::Claimed
+        turn.output.links_subscribers |= is_proven
             && sender != Sender::ContactWithId
             && turn.environment.settings.merge.subscribers == SubscriberMerging::On;
     }
@@ -131,14 +130,20 @@ pub(crate) fn request(turn: &Turn<'_>) -> Option<CrossCustomerRequest> {
     })
 }
 
-/// Derives a status that is not recorded from the customer's history, oldest input first.
+/// Whether only the history can tell the status. Data format 10 records a proven claim like any other.
+pub fn needs_history(profile: &Profile) -> bool {
+    profile.identity == IdentityStatus::Unknown
+        || (profile.identity == IdentityStatus::Claimed && is_verified(&profile.traits))
+}
+
+/// Derives a status that [is not recorded](needs_history) from the customer's history, oldest input first.
 pub fn identity_from_history(id: &CustomerId, current: &Profile, history: &[HistoryRow]) -> IdentityStatus {
     let mut profile = Profile::default();
     for row in history {
         let HistoryInput::Event { event, traits, .. } = &row.input else { continue };
         // Inputs that were stored below format 10 mark neither the rows of contacts nor signed browser events.
         let is_contact = event.kind == EventKind::Identify
-            && event.context.contains(IMPORTED)
+            && event.origin() == EventOrigin::Import
             && traits.get(EMAIL).and_then(Value::as_str) == Some(id.as_str());
         let sender = match Sender::of(event, traits) {
             Sender::Server if is_contact => Sender::Subscription,
@@ -149,33 +154,49 @@ pub fn identity_from_history(id: &CustomerId, current: &Profile, history: &[Hist
         let relevant = traits.iter().filter(|(name, _)| [EMAIL, VERIFIED].contains(&name.as_str()));
         profile.update_traits(relevant.filter(|_| event.kind != EventKind::Group), event.occurred_at);
         end_claim_if_moved(id, &before, &mut profile);
-        profile.identity = status_after(id, &profile, sender, traits);
+        profile.identity = status_after(id, &profile, sender, event, traits);
     }
     // The event that created the customer may have expired, but their statements have not.
     let has_subscribed =
-        || current.statements().any(|it| it.confirmed_on().is_some() || !it.authority.proves_recipient_action());
+        || current.statements().any(|it| it.confirmed_on.is_some() || !it.authority.proves_recipient_action());
+    let has_same_email = email_of(&profile.traits) == email_of(&current.traits);
     match profile.identity {
+        IdentityStatus::Proven if has_same_email => IdentityStatus::Proven,
+        _ if current.identity == IdentityStatus::Claimed => IdentityStatus::Claimed,
         IdentityStatus::Unknown if id.may_be_provisional() && has_subscribed() => IdentityStatus::Provisional,
-        IdentityStatus::Claimed if email_of(&profile.traits) != email_of(&current.traits) => IdentityStatus::Unclaimed,
+        IdentityStatus::Claimed | IdentityStatus::Proven if !has_same_email => IdentityStatus::Unclaimed,
         status => status,
     }
 }
 
-fn status_after(id: &CustomerId, profile: &Profile, sender: Sender, traits: &Fields) -> IdentityStatus {
+fn status_after(
+    id: &CustomerId,
+    profile: &Profile,
+    sender: Sender,
+    event: &StoredEvent,
+    traits: &Fields,
+) -> IdentityStatus {
     let status = profile.identity;
     let states_email = || email_of(traits).is_some_and(|email| Some(email) == email_of(&profile.traits));
     let states_verified = traits.contains_key(VERIFIED) && is_unverified(traits) == is_unverified(&profile.traits);
-    let was_stated = matches!(status, IdentityStatus::Unverified | IdentityStatus::Claimed);
+    let was_stated = matches!(status, IdentityStatus::Unverified | IdentityStatus::Claimed | IdentityStatus::Proven);
     let is_new = status == IdentityStatus::Unknown && id.may_be_provisional();
     match sender {
         Sender::FirstMessage if is_new => IdentityStatus::Sender,
         Sender::Subscription if is_new => IdentityStatus::Provisional,
-        Sender::FirstMessage | Sender::Subscription | Sender::Other => status,
+        Sender::Confirmation if !is_new && !status.is_provisional() && confirms_email(event, profile) => {
+            IdentityStatus::Proven
+        }
+        Sender::FirstMessage | Sender::Subscription | Sender::Confirmation | Sender::Other => status,
         // A browser can set the trait too, so only the server's own value verifies an address.
         Sender::Server | Sender::ContactWithId if was_stated && !states_verified => status,
         Sender::Server | Sender::ContactWithId if was_stated || sender == Sender::ContactWithId || states_email() => {
             if is_unverified(&profile.traits) {
                 IdentityStatus::Unverified
+            } else if is_verified(&profile.traits)
+                && (status == IdentityStatus::Proven || verifies_email(event, traits, profile))
+            {
+                IdentityStatus::Proven
             } else {
                 IdentityStatus::Claimed
             }
@@ -183,6 +204,22 @@ fn status_after(id: &CustomerId, profile: &Profile, sender: Sender, traits: &Fie
         _ if id.may_be_provisional() && !was_stated => IdentityStatus::Unclaimed,
         _ => status,
     }
+}
+
+/// Whether a confirmation is for the email address that the customer has now.
+fn confirms_email(event: &StoredEvent, profile: &Profile) -> bool {
+    let confirmed =
+        event.properties.text("address").and_then(|address| LookupAddress::new(AddressKind::Email, address));
+    confirmed.is_some() && confirmed == email_of(&profile.traits)
+}
+
+/// Whether an event verifies the email address that the customer has now, and not an earlier one.
+fn verifies_email(event: &StoredEvent, traits: &Fields, profile: &Profile) -> bool {
+    let is_current = match email_of(traits) {
+        Some(stated) => Some(stated) == email_of(&profile.traits),
+        None => profile.address_since(EMAIL) <= Some(event.occurred_at),
+    };
+    is_current && is_verified(traits)
 }
 
 fn end_claim_if_moved(id: &CustomerId, before: &Profile, after: &mut Profile) {
@@ -197,11 +234,26 @@ fn end_claim_if_moved(id: &CustomerId, before: &Profile, after: &mut Profile) {
     }
 }
 
-/// Whether `email_verified` is false, also as databases and files write that.
-pub fn is_unverified(traits: &Fields) -> bool {
-    match traits.get(VERIFIED) {
-        Some(Value::String(text)) => ["false", "f", "no", "0"].iter().any(|no| text.trim().eq_ignore_ascii_case(no)),
-        value => matches!(value, Some(Value::Bool(false) | Value::Int(0))),
+/// Whether `email_verified` is true.
+pub fn is_verified(traits: &Fields) -> bool {
+    verification(traits) == Some(true)
+}
+
+fn is_unverified(traits: &Fields) -> bool {
+    verification(traits) == Some(false)
+}
+
+/// Reads `email_verified`, also as databases and files write it.
+fn verification(traits: &Fields) -> Option<bool> {
+    match traits.get(VERIFIED)? {
+        Value::Bool(is_verified) => Some(*is_verified),
+        Value::Int(number @ (0 | 1)) => Some(*number == 1),
+        Value::String(text) => match text.trim().to_ascii_lowercase().as_str() {
+            "true" | "t" | "yes" | "1" => Some(true),
+            "false" | "f" | "no" | "0" => Some(false),
+            _ => None,
+        },
+        _ => None,
     }
 }
 

@@ -35,7 +35,7 @@ pub(super) fn confirmed_with(
     subscription: &PreferenceStatement,
     properties: &EncodedFields,
 ) -> Option<PreferenceStatement> {
-    subscription.confirmed_on().filter(|_| !subscription.value.is_opt_out())?;
+    subscription.confirmed_on.filter(|_| !subscription.value.is_opt_out())?;
     let purpose = properties.text("consent")?.parse().ok()?;
     Some(PreferenceStatement { value: Preference::Consent(purpose, Consent::Granted), ..subscription.clone() })
 }

@@ -1,7 +1,8 @@
 //! Stores the customer's group, such as their company, in the trait `group`.
 
 use baton_model::customer_set::GROUP_TRAIT;
-use baton_model::event::{Event, FAN_OUT};
+use baton_model::event::Event;
+use baton_model::event::EventOrigin;
 use baton_model::identity::is_from_visitor;
 use baton_model::profile::Profile;
 use baton_model::taxonomy::text_or_number;
@@ -23,7 +24,7 @@ pub(super) fn join(profile: &mut Profile, event: &Event, at: Timestamp) {
     if stated.is_empty() {
         return;
     }
-    let states_membership = !event.context.contains(FAN_OUT);
+    let states_membership = event.origin() != EventOrigin::FanOut;
     if let Some(mut group) = own_group(profile, event, &stated) {
         stated.retain(|field, _| !parts::is_overtaken(profile, GROUP_TRAIT, field, at));
         group.extend(stated.clone());

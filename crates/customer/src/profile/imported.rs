@@ -65,6 +65,7 @@ impl ImportedConsent {
             value,
             at,
             source: self.source.clone(),
+            confirmed_on: None,
             authority: self.import.map_or(StatementBasis::Undated, |import| StatementBasis::Imported(import.0)),
         })
     }

@@ -19,6 +19,7 @@ fn event(kind: EventKind, name: &str, properties: &str, context: &str, traits: &
     Event {
         message_id: MessageId::new("m").unwrap(),
         former_message_id: None,
+        origin: None,
         kind,
         name: EventName::new(name).unwrap(),
         client_timestamp: None,

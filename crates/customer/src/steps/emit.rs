@@ -108,6 +108,7 @@ fn track(message_id: MessageId, name: EventName, properties: EncodedFields) -> E
     Event {
         message_id,
         former_message_id: None,
+        origin: None,
         kind: EventKind::Track,
         name,
         client_timestamp: None,

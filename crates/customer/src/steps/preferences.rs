@@ -97,7 +97,7 @@ pub(super) fn record(
 ) -> Result<(), String> {
     let acted_at = turn.enrolment(step_visit.id).map_or(Provenance::NEVER, Enrolment::acted_at);
     let own = StatementBasis::Step(step_visit.id);
-    let mut statement = StatedFact { value, at: turn.due, source, authority: own };
+    let mut statement = StatedFact { value, at: turn.due, source, authority: own, confirmed_on: None };
     if !statement.value.is_opt_out() {
         match turn.provenance(step_visit.id).trust {
             EventTrust::Guest(_) => return Ok(()),

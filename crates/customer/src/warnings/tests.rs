@@ -28,6 +28,7 @@ fn event(name: &str, properties: &str, traits: &str) -> Event {
     Event {
         message_id: MessageId::new("m").unwrap(),
         former_message_id: None,
+        origin: None,
         kind: EventKind::Track,
         name: EventName::new(name).unwrap(),
         client_timestamp: None,

@@ -357,6 +357,7 @@ impl Fixture {
                     occurred_at: self.at,
                     received_at: self.at,
                     historical: false,
+                    origin: None,
                     properties: EncodedFields::default(),
                     context: EncodedFields::default(),
                 }));

@@ -6,6 +6,7 @@ use baton_api::messages::reports::OutcomeReport;
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::conversation::SURVEY_ANSWER;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
 use baton_model::ids::SendId;
 use baton_model::send::MessageStatus;
@@ -313,6 +314,7 @@ fn event(provider: &str, kind: ChannelKind, reply: &InboundReply, keyword: Optio
             .parse()
             .expect("the id is short enough and has only valid characters"),
         former_message_id: None,
+        origin: Some(EventOrigin::Recipient),
         kind: EventKind::Track,
         name: MESSAGE_RECEIVED.parse().expect("the event name is a valid constant"),
         client_timestamp: None,

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use baton_api::internal_client::InternalCallError;
 use baton_model::address::AddressKind;
 use baton_model::event::Event;
+use baton_model::event::EventOrigin;
 use baton_model::identity::{MATCHED_BY, SUBSCRIBER_PREFIX};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -68,6 +69,7 @@ impl ProviderCallbacks {
         let value = Value::from(address.as_str());
         event.traits.insert(name.to_owned(), value.clone());
         event.context = event.context.with(MATCHED_BY, Value::from("address"));
+        event.origin = Some(EventOrigin::FirstMessage);
         let ids = [address, format!("{SUBSCRIBER_PREFIX}{}", reply.id)];
         let ids = ids.map(|id| CustomerId::new(&id).ok().filter(|id| id.may_be_provisional() && !id.is_sign_up()));
         for customer in ids.into_iter().flatten() {

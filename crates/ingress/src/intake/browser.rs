@@ -3,6 +3,7 @@
 
 use baton_customer::restrict_unsigned;
 use baton_model::access::{ApiKey, SigningSecret};
+use baton_model::event::EventOrigin;
 use baton_model::event::{CLASSIFIERS, EventWarning};
 use baton_model::identity::BROWSER_KEY;
 use baton_model::taxonomy::Taxonomy;
@@ -31,6 +32,7 @@ pub(super) fn apply_key_trust(
         && key.signing_secrets(now).any(|secret| is_valid_signature(secret, &event.customer, signature))
     {
         event.event.context = event.event.context.with(BROWSER_KEY, Value::Bool(true));
+        event.event.origin = Some(EventOrigin::SignedBrowser);
         return Ok((event, None));
     }
     let left_out = restrict_unsigned(&mut event.event, taxonomy)

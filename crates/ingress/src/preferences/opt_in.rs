@@ -3,6 +3,8 @@
 
 use baton_api::internal_client::{CustomerContactState, SentMessage};
 use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, SIGN_UP_ID_PREFIX, proven_trait};
+use baton_model::event::Event;
+use baton_model::event::EventOrigin;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
@@ -78,7 +80,8 @@ impl CustomerPreferences {
     ) -> Result<SubmissionOutcome, PreferencesError> {
         let Some(pending) = self.pending(&link).await? else { return Ok(SubmissionOutcome::TooLate) };
         if !pending.customer.is_sign_up() {
-            return self.grant(pending, statement).await;
+            let origin = EventOrigin::Confirmation(pending.address.kind);
+            return self.grant(pending, origin, statement).await;
         }
         // The address may belong to another customer by the next click, so the sign-up itself remembers its use.
         let message = pending.message.id;
@@ -96,7 +99,8 @@ impl CustomerPreferences {
             self.set_trait(customer.clone(), &format!("{SIGN_UP_ID_PREFIX}{message} name"), "first_name", name.clone())
                 .await?;
         }
-        let outcome = self.grant(PendingConfirmation { customer, subscriptions, ..pending }, statement).await?;
+        let pending = PendingConfirmation { customer, subscriptions, ..pending };
+        let outcome = self.grant(pending, EventOrigin::SignUpConfirmation, statement).await?;
         used.push(link);
         self.set_trait(sign_up, &format!("{CONFIRMED} {message}"), CONFIRMED, Value::List(used)).await?;
         Ok(outcome)
@@ -105,6 +109,7 @@ impl CustomerPreferences {
     async fn grant(
         &self,
         pending: PendingConfirmation,
+        origin: EventOrigin,
         statement: String,
     ) -> Result<SubmissionOutcome, PreferencesError> {
         let PendingConfirmation { customer, subscriptions, address, message, confirmation, .. } = pending;
@@ -137,6 +142,7 @@ impl CustomerPreferences {
         ];
         // The consent comes last, so that a journey which it starts finds the subscription.
         let events = subscription.chain([event(&format!("{CONFIRMATION_ID_PREFIX}{id}"), "Consent Changed", &proof)]);
+        let events = events.map(|event| Event { origin: Some(origin), ..event });
         let events: Vec<_> = events.map(|event| IngestEvent { customer: customer.clone(), event }).collect();
         match ingest_with_retries(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),

@@ -10,6 +10,7 @@ use baton_journey::step::StepKind;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::confirmation::{Confirmation, SIGN_UP_ID_PREFIX, SIGN_UP_PREFIX, normalise_mailbox};
 use baton_model::customer_set::LISTS_TRAIT;
+use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::identity::SUBSCRIBER_PREFIX;
 use baton_model::ids::SendId;
@@ -147,7 +148,8 @@ impl CustomerPreferences {
         value: Value,
     ) -> Result<bool, PreferencesError> {
         let traits = [(name.to_owned(), value)].into_iter().collect();
-        let event = Event { kind: EventKind::Identify, traits, ..event(event_id, "identify", &[]) };
+        let origin = Some(if customer.is_sign_up() { EventOrigin::Baton } else { EventOrigin::SignUpForm });
+        let event = Event { kind: EventKind::Identify, origin, traits, ..event(event_id, "identify", &[]) };
         match ingest_with_retries(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
             Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate(_)) => Ok(true),
             Some(EventOutcome::Rejected { .. }) => Ok(false),

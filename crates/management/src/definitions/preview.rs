@@ -312,6 +312,7 @@ fn as_stored_event(event: Event, at: Timestamp) -> StoredEvent {
         occurred_at: timestamp.unwrap_or(at),
         received_at: at,
         historical: false,
+        origin: None,
         properties,
         context,
     }

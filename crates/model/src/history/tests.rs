@@ -15,6 +15,7 @@ fn event(number: u64, name: &str, second: i64) -> Arc<StoredEvent> {
         occurred_at: at,
         received_at: at,
         historical: false,
+        origin: None,
         properties: EncodedFields::default(),
         context: EncodedFields::default(),
     })

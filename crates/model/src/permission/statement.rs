@@ -1,7 +1,8 @@
 //! *Statements* are a person's opt-ins and opt-outs. This module decides which of two conflicting statements applies.
 //! [`Profile::record`] is the only way to store one.
 
-use crate::confirmation::{confirmed_on, covers_channel};
+use crate::confirmation::covers_channel;
+use crate::event::confirmed_on;
 use crate::ids::EnrolmentId;
 use crate::profile::{ALL_TOPICS, Consent, Profile, StatedFact, Subscription};
 use crate::small_map::SmallMap;
@@ -79,11 +80,6 @@ impl<T> StatedFact<T> {
         }
     }
 
-    /// Returns the type of channel on which the recipient confirmed it, if it is a double opt-in.
-    pub fn confirmed_on(&self) -> Option<ChannelKind> {
-        confirmed_on(&self.source)
-    }
-
     /// Returns whether this is an opt-in from the import of contacts with that name. A statement of data format 9
     /// has the name only in its default source.
     pub fn is_from_import(&self, name: &str) -> bool {
@@ -94,7 +90,13 @@ impl<T> StatedFact<T> {
     }
 
     fn with_value<V>(&self, value: V) -> StatedFact<V> {
-        StatedFact { value, at: self.at, source: self.source.clone(), authority: self.authority }
+        StatedFact {
+            value,
+            at: self.at,
+            source: self.source.clone(),
+            authority: self.authority,
+            confirmed_on: self.confirmed_on,
+        }
     }
 }
 
@@ -126,6 +128,12 @@ impl Profile {
                 );
             }
         }
+    }
+
+    /// Gives each statement the proof that its source names, which is all that data format 10 can store.
+    pub fn read_proofs_from_sources(&mut self) {
+        self.consents.iter_mut().for_each(|(_, stated)| stated.confirmed_on = confirmed_on(&stated.source));
+        self.subscriptions.iter_mut().for_each(|(_, stated)| stated.confirmed_on = confirmed_on(&stated.source));
     }
 
     /// Returns when the latest opt-in without a timestamp arrived that this opt-out contradicts.
@@ -181,7 +189,7 @@ impl Profile {
     /// channel.
     pub(super) fn opt_in(&self, topic: Option<&TopicId>, kind: ChannelKind) -> Option<&StatedFact<Subscription>> {
         let stated = if topic.is_some() { self.subscription(topic) } else { self.subscriptions.get(ALL_TOPICS) };
-        stated.filter(|stated| stated.value == Subscription::Subscribed && covers_channel(&stated.source, kind))
+        stated.filter(|stated| stated.value == Subscription::Subscribed && covers_channel(stated.confirmed_on, kind))
     }
 
     /// Makes the existing subscriptions with time `at` lose the tie against an unsubscribe from all topics, which

@@ -9,6 +9,7 @@ use jiff::Timestamp;
 
 use super::{ContactIntent, CustomerRecipient};
 use crate::confirmation::covers_channel;
+use crate::event::confirmed_on;
 use crate::profile::Consent;
 use crate::reason::{Reason, ReasonCode};
 use crate::suppression::{BY_ERASURE, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
@@ -126,7 +127,10 @@ impl RecipientSuppressions {
     fn lifted_at(&self, cause: SuppressionCause, scope: &SuppressionScope, kind: ChannelKind) -> Option<Timestamp> {
         let entries = self.own.iter().filter_map(|record| record.entry(cause, scope));
         // In data format 9, the lift of a double opt-in is stored for every type of channel.
-        entries.filter(|entry| !entry.is_active && covers_channel(&entry.detail, kind)).map(|entry| entry.at).max()
+        entries
+            .filter(|entry| !entry.is_active && covers_channel(confirmed_on(&entry.detail), kind))
+            .map(|entry| entry.at)
+            .max()
     }
 }
 

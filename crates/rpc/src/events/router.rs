@@ -21,7 +21,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use futures::future::join_all;
 
-use super::event_result;
+use super::{event_result, origins};
 use crate::deadline::CallDeadline;
 use crate::forward::ALIAS_HOPS_MAX;
 use crate::forward::{Forwarder, PeerError};
@@ -190,10 +190,15 @@ impl EventRouter {
     ) -> BatchResults {
         let peer = self.forwarder.peer(node);
         let customers = customer_ids(&events);
+        let origins = origins::encode(&events);
         let events = events.into_iter().map(to_pb).collect();
         let store_if_parked = when_parked == ParkedEventPolicy::Store;
         let request = pb::IngestRequest { workspace: 0, events, store_if_parked };
-        let reply = peer.call(deadline, request, method!(EventServiceClient::ingest)).await;
+        let ingest = |channel, mut request: tonic::Request<pb::IngestRequest>| {
+            request.metadata_mut().insert(origins::HEADER, origins);
+            method!(EventServiceClient::ingest)(channel, request)
+        };
+        let reply = peer.call(deadline, request, ingest).await;
         let results = match reply {
             Ok(response) => {
                 let mut results: Vec<_> = response.results.into_iter().map(event_result::from_pb).collect();

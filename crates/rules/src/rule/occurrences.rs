@@ -266,6 +266,7 @@ fn as_event<'r>(
         occurred_at: known.at,
         received_at: known.at,
         historical: false,
+        origin: None,
         properties,
         context,
     }))

@@ -29,19 +29,6 @@ pub struct BacklogEvent {
 }
 
 layout_struct!(BacklogEvent { received_at, event });
-layout_struct!(Event {
-    message_id,
-    former_message_id,
-    kind,
-    name,
-    client_timestamp,
-    timestamp,
-    sent_at,
-    historical,
-    properties,
-    context,
-    traits,
-});
 
 /// Returns the write that stores a backlog event, or deletes it if `event` is `None`.
 pub fn backlog_event_write(customer: &CustomerId, number: u64, event: Option<&BacklogEvent>) -> RowWrite {

@@ -6,7 +6,6 @@
 
 use baton_customer::{EventArrival, EventContent, EventEntry, EventRow, HistoryInput, HistoryRow, ModelChoice};
 use baton_governance::{AttemptOutcome, ProviderReply};
-use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, SendId};
@@ -16,6 +15,7 @@ use baton_model::value::{EncodedFields, Fields};
 use bytes::Bytes;
 use jiff::Timestamp;
 
+use super::events::KindAndOrigin;
 use super::key::CustomerPart;
 use super::layout::{
     ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, layout_enum, layout_struct,
@@ -209,7 +209,7 @@ fn summarise_event(input: &mut ByteReader<'_>, is_visible_to_rules: bool) -> Res
     if has_client_timestamp {
         input.text()?;
     }
-    EventKind::take(input)?;
+    KindAndOrigin::take(input)?;
     validate(input.text()?, EventName::check)?;
     let _occurred_at = Timestamp::take(input)?;
     let received_at = Timestamp::take(input)?;

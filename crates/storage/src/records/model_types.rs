@@ -2,8 +2,7 @@
 
 use baton_model::address::AddressHash;
 use baton_model::encoding::put_text;
-use baton_model::event::EventKind;
-use baton_model::history::{InputNumber, StoredEvent};
+use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
 use baton_model::profile::SendingPause;
 use baton_model::reason::{ParseReasonCodeError, Reason, ReasonCode};
@@ -13,8 +12,6 @@ use baton_model::value::{EncodedFields, Value};
 use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_newtypes, layout_struct};
 
 layout_newtypes!(AddressHash, DefinitionsVersion, EnrolmentId, Epoch, InputNumber, Run, SendId, Visit);
-
-layout_enum!(EventKind { 1 => Track, 2 => Identify, 3 => Page, 4 => Screen, 5 => Group, 6 => Alias });
 
 layout_enum!(Category { 1 => Marketing, 2 => Service, 3 => Transactional });
 
@@ -26,19 +23,6 @@ layout_enum!(MessageStatus {
 layout_struct!(Reason { code, detail });
 
 layout_struct!(SendingPause { by, reason, since, until });
-
-layout_struct!(StoredEvent {
-    number,
-    message_id,
-    client_timestamp,
-    kind,
-    name,
-    occurred_at,
-    received_at,
-    historical,
-    properties,
-    context,
-});
 
 impl Layout for ReasonCode {
     fn put(&self, out: &mut Vec<u8>) {

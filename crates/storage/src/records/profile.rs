@@ -9,15 +9,19 @@
 //!   *authority* of each consent and subscription. That is how it was given, for example live by the recipient or in
 //!   an undated import, which decides whether it can reverse an opt-out.
 //! * Version 5 has the identity status, followed by the section in one of the other versions.
+//! * Version 6 has the proof of each consent and subscription, followed by the section in one of the other versions.
+//!   In those, the source of a double opt-in names its type of channel.
 //!
-//! Versions 3 to 5 are written only for profiles that need them.
+//! Versions 3 to 6 are written only for profiles that need them.
 
+use baton_model::event::confirmed_on;
 use baton_model::identity::IdentityStatus;
 use baton_model::permission::StatementBasis;
 use baton_model::profile::{
     BlockedAddress, Consent, Device, FormerAddress, Guest, LastSeen, Profile, StatedFact, Subscription, SupportTicket,
     TimestampMap, TraitTimes, UnsignedValues,
 };
+use baton_model::taxonomy::ChannelKind;
 use baton_model::value::EncodedFields;
 use bytes::Bytes;
 
@@ -39,8 +43,24 @@ const VERSION_4: u8 = 4;
 /// The layout of a profile whose identity status is known.
 const VERSION_5: u8 = 5;
 
+/// The layout of a profile in which a statement has another proof than its source names.
+const VERSION_6: u8 = 6;
+
 /// Encodes the section in the oldest layout from version 2 on that fits.
 pub(crate) fn write(profile: &Profile) -> Bytes {
+    let rest = write_without_proofs(profile);
+    let consents = profile.consents.values().map(|stated| (stated.confirmed_on, &stated.source));
+    let all = consents.chain(profile.subscriptions.values().map(|stated| (stated.confirmed_on, &stated.source)));
+    if all.clone().all(|(proof, source)| proof == confirmed_on(source)) {
+        return rest;
+    }
+    encode_row_with(VERSION_6, |out| {
+        all.map(|(proof, _)| proof).collect::<Vec<_>>().put(out);
+        out.extend_from_slice(&rest);
+    })
+}
+
+fn write_without_proofs(profile: &Profile) -> Bytes {
     let rest = write_without_identity(profile);
     if profile.identity == IdentityStatus::Unknown {
         return rest;
@@ -72,6 +92,20 @@ pub(super) fn write_without_identity(profile: &Profile) -> Bytes {
 
 /// Decodes the section from any layout version.
 pub(crate) fn read(row: &[u8]) -> Result<Profile, MalformedDataError> {
+    if row.first() != Some(&VERSION_6) {
+        return read_without_proofs(row);
+    }
+    decode_row_with(VERSION_6, row, |input| {
+        let proofs: Vec<Option<ChannelKind>> = Layout::take(input)?;
+        let mut profile = read_without_proofs(input.bytes(input.rest().len())?)?;
+        let consents = profile.consents.iter_mut().map(|(_, stated)| &mut stated.confirmed_on);
+        let all = consents.chain(profile.subscriptions.iter_mut().map(|(_, stated)| &mut stated.confirmed_on));
+        all.zip(proofs).for_each(|(stated, proof)| *stated = proof);
+        Ok(profile)
+    })
+}
+
+fn read_without_proofs(row: &[u8]) -> Result<Profile, MalformedDataError> {
     if row.first() != Some(&VERSION_5) {
         return read_without_identity(row);
     }
@@ -173,7 +207,7 @@ fn take_version_1(input: &mut ByteReader<'_>) -> Result<Profile, MalformedDataEr
 layout_struct!(BlockedAddress { channel, address, stated });
 layout_struct!(Guest { visitor, traits, until });
 layout_struct!(FormerAddress { kind, address, country, until });
-layout_enum!(IdentityStatus { 1 => Unknown, 2 => Provisional, 3 => Unclaimed, 4 => Unverified, 5 => Claimed, 6 => Sender });
+layout_enum!(IdentityStatus { 1 => Unknown, 2 => Provisional, 3 => Unclaimed, 4 => Unverified, 5 => Claimed, 6 => Sender, 7 => Proven });
 layout_enum!(StatementBasis { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor, 6 => Imported(import) });
 // `most` is the timestamp that most traits share, and `others` has the exceptions.
 layout_struct!(TraitTimes { most, others });
@@ -195,7 +229,7 @@ impl Layout for TimestampMap {
 
 impl<T: Layout> Layout for StatedFact<T> {
     fn put(&self, out: &mut Vec<u8>) {
-        let Self { value, at, source, authority: _ } = self;
+        let Self { value, at, source, authority: _, confirmed_on: _ } = self;
         value.put(out);
         at.put(out);
         source.put(out);
@@ -203,6 +237,10 @@ impl<T: Layout> Layout for StatedFact<T> {
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let stated = Self::new(T::take(input)?, Layout::take(input)?, String::take(input)?);
-        Ok(Self { authority: StatementBasis::from_source(&stated.source), ..stated })
+        Ok(Self {
+            authority: StatementBasis::from_source(&stated.source),
+            confirmed_on: confirmed_on(&stated.source),
+            ..stated
+        })
     }
 }

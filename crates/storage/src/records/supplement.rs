@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use baton_customer::{
     CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim, UNDONE_IMPORT,
 };
-use baton_model::confirmation::SIGN_UP_ID_PREFIX;
 use baton_model::event::Event;
-use baton_model::text_id::{EventName, MessageId};
+use baton_model::event::EventOrigin;
+use baton_model::text_id::EventName;
 use baton_model::value::EncodedFields;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -116,17 +116,12 @@ fn applied_permission_events(
 }
 
 fn is_stored_permission(BacklogEvent { event, .. }: &BacklogEvent) -> bool {
-    is_permission(&event.name, &event.context) || is_sign_up_details(&event.name, &event.message_id)
+    is_permission(&event.name, &event.context) || event.origin() == EventOrigin::SignUpForm
 }
 
 /// Whether an event changes a permission. The undoing of an import removes the consent that the import gave.
 fn is_permission(name: &EventName, context: &EncodedFields) -> bool {
     PERMISSION_EVENTS.contains(&name.as_str()) || (name.as_str() == "identify" && context.text(UNDONE_IMPORT).is_some())
-}
-
-/// Whether an event gives a subscriber the address or the name from the sign-up form.
-fn is_sign_up_details(name: &EventName, id: &MessageId) -> bool {
-    name.as_str() == "identify" && id.as_str().starts_with(SIGN_UP_ID_PREFIX)
 }
 
 /// Whether a permission event takes a permission away. Those about devices and imports have no status.
@@ -140,11 +135,12 @@ fn to_permission_event(input: HistoryRow) -> Option<BacklogEvent> {
     // therefore replayed only if they are opt-outs themselves.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
     let is_replayed = is_opt_out(&event.properties) || !is_undated_import;
-    let is_wanted = is_permission(&event.name, &event.context) || is_sign_up_details(&event.name, &event.message_id);
+    let is_wanted = is_permission(&event.name, &event.context) || event.origin() == EventOrigin::SignUpForm;
     (is_wanted && is_replayed).then(|| {
         let replayed = Event {
             message_id: event.message_id.clone(),
             former_message_id: None,
+            origin: event.origin,
             kind: event.kind,
             name: event.name.clone(),
             client_timestamp: event.client_timestamp.clone(),

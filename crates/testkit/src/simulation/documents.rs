@@ -69,6 +69,7 @@ pub(super) fn sign_up(message: &MessageId) -> Event {
     Event {
         message_id: message.clone(),
         former_message_id: None,
+        origin: None,
         kind: EventKind::Track,
         name: EventName::new("Signed Up").expect("the name is valid"),
         client_timestamp: None,

@@ -172,6 +172,7 @@ fn event_summary_includes_key_properties() {
             occurred_at: Timestamp::UNIX_EPOCH,
             received_at: Timestamp::UNIX_EPOCH,
             historical,
+            origin: None,
             properties: crate::fields::pack_json(properties).unwrap(),
             context: crate::fields::pack_json("{}").unwrap(),
         };

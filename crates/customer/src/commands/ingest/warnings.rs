@@ -6,13 +6,11 @@ use baton_journey::journey::{EventPattern, JOURNEY_PROPERTY, Journey, OnDuplicat
 use baton_journey::step::StepKind;
 use baton_journey::step::wait_for::WaitCondition;
 use baton_model::address::is_email;
-use baton_model::confirmation::CONFIRMATION_ID_PREFIX;
 use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange};
 use baton_model::event::{Event, EventWarning};
 use baton_model::history::StoredEvent;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
-use baton_model::survey::is_answer_id;
 use baton_model::text_id::JourneyId;
 
 use crate::phases::{event_order, patterns};
@@ -171,15 +169,15 @@ pub(super) fn historical_start(journey: &JourneyId) -> EventWarning {
     EventWarning::new(NOT_STARTED, &format!("properties.{JOURNEY_PROPERTY}"), message)
 }
 
+/// Returns the event that first had a duplicate's id, unless the two are allowed to differ.
+pub(super) fn first_with_id<'t>(turn: &'t Turn<'_>, event: &Event) -> Option<&'t StoredEvent> {
+    let may_differ = is_unsigned(event) || turn.id.is_sign_up() || event.origin().counts_once();
+    turn.log.newest_with_id(&event.message_id).filter(|_| !may_differ).map(AsRef::as_ref)
+}
+
 /// Returns a warning if a duplicate differs from the event that first had its id.
 pub(super) fn reused_id(turn: &Turn<'_>, event: &Event) -> Option<EventWarning> {
-    let id = &event.message_id;
-    // Baton chooses the ids of answers and confirmations, so that only the first one counts.
-    if is_unsigned(event) || turn.id.is_sign_up() || is_answer_id(id) || id.as_str().starts_with(CONFIRMATION_ID_PREFIX)
-    {
-        return None;
-    }
-    let first = turn.log.newest_with_id(id)?;
+    let first = first_with_id(turn, event)?;
     let mut event = event.clone();
     turn.current.index.extract_sensitive(&mut event);
     let earlier = if first.name != event.name {

@@ -91,6 +91,7 @@ fn a_sample_has_the_variables_that_the_journey_would_pass() {
         occurred_at: fixture.now,
         received_at: fixture.now,
         historical: false,
+        origin: None,
         properties,
         context,
     };

@@ -57,6 +57,7 @@ impl InMemoryCluster {
         let event = Event {
             message_id: self.events.to_string().parse().unwrap(),
             former_message_id: None,
+            origin: None,
             kind: EventKind::Track,
             name: name.parse().unwrap(),
             client_timestamp: None,

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use baton_governance::{Cooldown, SendLedger};
+use baton_model::event::{Event, EventOrigin};
 use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
+use baton_model::history::StoredEvent;
 use baton_model::profile::{Profile, StatedFact, TimestampMap, UnsignedValues};
 use baton_model::reason::ReasonCode;
 use baton_model::send::OutboundMessage;
@@ -232,6 +234,43 @@ impl Generate for RuleOperand {
             name: Generate::generate(choices),
             value: Generate::generate(choices),
             misfit: choices.one_of(&[None, Some(OperandMismatch::Missing), Some(kind)]),
+        }
+    }
+}
+
+impl Generate for StoredEvent {
+    fn generate(choices: &mut Choices<'_>) -> Self {
+        Self {
+            number: Generate::generate(choices),
+            message_id: Generate::generate(choices),
+            client_timestamp: Generate::generate(choices),
+            kind: Generate::generate(choices),
+            name: Generate::generate(choices),
+            occurred_at: Generate::generate(choices),
+            received_at: Generate::generate(choices),
+            historical: Generate::generate(choices),
+            properties: Generate::generate(choices),
+            context: Generate::generate(choices),
+            origin: EventOrigin::from_number(choices.byte() % 32),
+        }
+    }
+}
+
+impl Generate for Event {
+    fn generate(choices: &mut Choices<'_>) -> Self {
+        Self {
+            message_id: Generate::generate(choices),
+            former_message_id: Generate::generate(choices),
+            kind: Generate::generate(choices),
+            name: Generate::generate(choices),
+            client_timestamp: Generate::generate(choices),
+            timestamp: Generate::generate(choices),
+            sent_at: Generate::generate(choices),
+            historical: Generate::generate(choices),
+            properties: Generate::generate(choices),
+            context: Generate::generate(choices),
+            traits: Generate::generate(choices),
+            origin: EventOrigin::from_number(choices.byte() % 32),
         }
     }
 }

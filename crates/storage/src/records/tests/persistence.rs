@@ -229,6 +229,7 @@ impl Fixture {
         CustomerCommand::Ingest(Box::new(Event {
             message_id: MessageId::new(&format!("m{}", self.event_count)).unwrap(),
             former_message_id: None,
+            origin: None,
             kind,
             name: EventName::new(name).unwrap(),
             client_timestamp: None,

@@ -16,6 +16,7 @@ fn timing_for(timestamp: &str, sent_at: &str) -> Result<EventTiming, EventReject
     let event = Event {
         message_id: MessageId::new("m").unwrap(),
         former_message_id: None,
+        origin: None,
         kind: EventKind::Track,
         name: EventName::new("Seen").unwrap(),
         client_timestamp: None,
