@@ -2,16 +2,19 @@
 //! as on the public API, and ingested events are counted in this node's metrics.
 
 pub mod batcher;
+mod blockers;
 mod inboxes;
 mod messages;
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use batcher::LookupBatcher;
 use baton_model::address::LookupAddress;
 use baton_model::profile::{FormerAddress, StatedFact, Subscription};
+use baton_model::text_id::PurposeId;
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::Fields;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
@@ -66,6 +69,10 @@ pub struct CustomerContactState {
     pub traits: Fields,
     /// What the customer has stated about topics.
     pub subscriptions: BTreeMap<TopicId, StatedFact<Subscription>>,
+    /// The purposes to which the customer has consented.
+    pub granted_purposes: BTreeSet<PurposeId>,
+    /// What the customer may be sent on each channel.
+    pub permissions: Vec<pb::Permission>,
     /// The customer has withdrawn a consent, and has no other.
     pub has_withdrawn_consent: bool,
     /// The addresses that the customer has given up.
@@ -85,6 +92,7 @@ impl From<pb::Customer> for CustomerContactState {
             id: customer.customer_id.parse().ok(),
             traits: traits.map(|traits| traits.to_fields()).unwrap_or_default(),
             subscriptions: profile::subscriptions(&customer),
+            granted_purposes: profile::granted_purposes(&customer),
             has_withdrawn_consent: profile::has_withdrawn_consent(&customer),
             former_addresses: profile::former_addresses(&customer),
             suppressed: customer.suppressed.into_iter().map(|statement| statement.subject).collect(),
@@ -94,6 +102,7 @@ impl From<pb::Customer> for CustomerContactState {
                 .filter_map(|it| Some((it.token, instant::from_pb(it.seen_time?).ok()?)))
                 .collect(),
             is_parked: customer.parking.is_some(),
+            permissions: customer.permissions,
         }
     }
 }

@@ -5,6 +5,7 @@
 //! customer's shard. It also becomes ordinary events of the customer, which apply on all their channels.
 
 mod app;
+
 mod choices;
 mod opt_in;
 mod sign_up;
@@ -34,6 +35,7 @@ use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_ports::inbox::InboxError;
+use baton_ports::preferences::{AppChange, AppPreferences};
 use baton_ports::preferences::{
     PendingOptIn, PreferenceChange, PreferenceService, PreferencesError, SignUpSubmission, TopicChoice,
     TopicPreferences,
@@ -113,8 +115,8 @@ impl PreferenceService for CustomerPreferences {
     fn for_app(
         &self,
         inbox_key: String,
-        change: Option<PreferenceChange>,
-    ) -> BoxFuture<'_, Result<TopicPreferences, InboxError>> {
+        change: Option<AppChange>,
+    ) -> BoxFuture<'_, Result<AppPreferences, InboxError>> {
         async move { self.serve_app(&inbox_key, change).await }.boxed()
     }
 

@@ -10,8 +10,10 @@ use baton_model::confirmation::Confirmation;
 use baton_model::form_link::FormLink;
 use baton_model::ids::SendId;
 use baton_model::language::Language;
+use baton_model::reason::ReasonCode;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::ChannelKind;
+use baton_model::text_id::PurposeId;
 use baton_model::text_id::{CustomerId, TopicId};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -60,12 +62,12 @@ pub trait PreferenceService: Send + Sync {
         change: PreferenceChange,
     ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>>;
 
-    /// Reads or changes the subscriptions of the customer to whom an inbox key belongs.
+    /// Reads or changes the subscriptions and consents of the customer to whom an inbox key belongs.
     fn for_app(
         &self,
         inbox_key: String,
-        change: Option<PreferenceChange>,
-    ) -> BoxFuture<'_, Result<TopicPreferences, InboxError>>;
+        change: Option<AppChange>,
+    ) -> BoxFuture<'_, Result<AppPreferences, InboxError>>;
 
     /// Returns the consent that a confirmation link requests, or `None` if the link has expired. Records nothing.
     fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>>;
@@ -146,6 +148,35 @@ pub struct TopicPreferences {
     pub topics: Vec<TopicChoice>,
     /// Why the customer got that message, if its journey says so.
     pub why: Option<String>,
+}
+
+/// What a customer changes on the settings screen of an app.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AppChange {
+    /// The change of their subscriptions.
+    pub topics: PreferenceChange,
+    /// The purposes to which they consent (`true`), or no longer consent.
+    pub consents: BTreeMap<PurposeId, bool>,
+}
+
+/// What the settings screen of an app shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AppPreferences {
+    /// The customer's subscriptions.
+    pub choices: TopicPreferences,
+    /// What keeps the messages of each topic from the customer. The list is empty if they get them.
+    pub blockers: BTreeMap<TopicId, Vec<TopicBlocker>>,
+    /// Whether the customer has consented to each published purpose.
+    pub consents: BTreeMap<PurposeId, bool>,
+}
+
+/// Why a customer does not get the messages of a topic.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TopicBlocker {
+    /// The reason that such a message would get.
+    pub reason: ReasonCode,
+    /// The purpose to which the customer has not consented, if that is the reason.
+    pub purpose: Option<PurposeId>,
 }
 
 /// A topic, and whether a customer is subscribed to it.

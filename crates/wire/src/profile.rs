@@ -1,6 +1,7 @@
 //! Converts a [`Profile`] to its parts of `baton.v1.Customer`, and reads subscriptions back from that message.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use baton_model::customer_set::{GROUP_TRAIT, LISTS_TRAIT};
@@ -9,6 +10,7 @@ use baton_model::profile::{Consent, FormerAddress, Profile, SendingPause, Stated
 use baton_model::small_map::SmallMap;
 use baton_model::suppression::SUPPRESSIBLE_KINDS;
 use baton_model::tags::TAGS_TRAIT;
+use baton_model::text_id::PurposeId;
 use baton_model::text_id::{TicketId, TopicId};
 use baton_model::time;
 use baton_model::value::Value;
@@ -67,6 +69,12 @@ pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, StatedFact<Su
         ))
     };
     customer.subscriptions.iter().filter_map(stated).collect()
+}
+
+/// Returns the purposes to which the customer has consented.
+pub fn granted_purposes(customer: &pb::Customer) -> BTreeSet<PurposeId> {
+    let granted = customer.consents.iter().filter(|stated| stated.value == consent_name(Consent::Granted));
+    granted.filter_map(|stated| stated.subject.parse().ok()).collect()
 }
 
 /// Returns whether the customer has denied a purpose, and has granted none.
@@ -141,7 +149,7 @@ fn statements<Id: Display, T>(stated: &SmallMap<Id, StatedFact<T>>, word: impl F
 }
 
 /// Whether the customer has granted a purpose.
-pub fn grants(customer: &pb::Customer, purpose: &baton_model::text_id::PurposeId) -> bool {
+pub fn grants(customer: &pb::Customer, purpose: &PurposeId) -> bool {
     let granted = consent_name(Consent::Granted);
     customer.consents.iter().any(|stated| stated.subject == purpose.as_str() && stated.value == granted)
 }

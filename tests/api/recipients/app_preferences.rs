@@ -25,9 +25,10 @@ async fn an_app_shows_and_changes_what_the_customer_receives() {
     assert_eq!(call(&shop, &key(&shop, false).await, None).await.status, 401);
     let key = key(&shop, true).await;
     let check = async |is_subscribed: bool| {
-        let offers =
-            json!({"id": "offers", "name": "Offers", "description": "", "subscribed": is_subscribed, "channels": []});
-        assert_eq!(call(&shop, &key, None).await.json(), json!({"topics": [offers]}));
+        let blocked_by = if is_subscribed { json!([]) } else { json!([{"reason": "unsubscribed", "purpose": null}]) };
+        let offers = json!({"id": "offers", "name": "Offers", "description": "", "subscribed": is_subscribed,
+            "blocked_by": blocked_by, "channels": []});
+        assert_eq!(call(&shop, &key, None).await.json(), json!({"topics": [offers], "consents": {"ads": true}}));
         assert_eq!(shop.trigger("ada", "offer-email").await.len(), usize::from(is_subscribed));
     };
     check(true).await;
@@ -59,4 +60,23 @@ async fn an_app_does_not_show_the_subscriptions_of_an_address_that_its_customer_
     let shown = call(&shop, &key(&shop, true).await, None).await.json();
     let recovery = shown["topics"].as_array().unwrap().iter().find(|topic| topic["id"] == "recovery").unwrap();
     assert_eq!(recovery["subscribed"], false);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_says_what_blocks_a_topic_and_takes_the_missing_consent() {
+    let shop = RecipientFixture::start("").await;
+    shop.ingest([traits("ada", &json!({"email": "ada@example.org"}))]).await;
+    let key = key(&shop, true).await;
+    let check = async |change: Value, blocked_by: Value| {
+        let shown = call(&shop, &key, Some(change)).await.json();
+        assert_eq!([&shown["topics"][0]["subscribed"], &shown["topics"][0]["blocked_by"]], [&json!(true), &blocked_by]);
+        assert_eq!(shop.trigger("ada", "offer-email").await.is_empty(), blocked_by != json!([]));
+    };
+    let no_consent = json!([{"reason": "consent", "purpose": "ads"}]);
+    check(json!({"topics": {"offers": true}}), no_consent.clone()).await;
+    check(json!({"consents": {"ads": true}}), json!([])).await;
+    assert_eq!(call(&shop, &key, Some(json!({"consents": {"ads": false, "adds": true}}))).await.status, 400);
+    check(json!({}), no_consent).await;
+    shop.operator.run("suppression add ada@example.org --cause complaint").await;
+    check(json!({"consents": {"ads": true}}), json!([{"reason": "suppression_list", "purpose": null}])).await;
 }

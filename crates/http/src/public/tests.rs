@@ -13,6 +13,7 @@ use baton_ports::events::EventOutcome;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
 use baton_ports::intake::{AnalyticsIntake, InvalidCall, PostedEvent};
 use baton_ports::preferences::SignUpSubmission;
+use baton_ports::preferences::{AppChange, AppPreferences};
 use baton_ports::preferences::{LinkRecipient, PendingOptIn, PreferenceChange, TopicChoice, TopicPreferences};
 use baton_ports::surveys::SubmissionOutcome;
 use baton_ports::tracker::{TrackedTarget, TrackingService};
@@ -59,7 +60,7 @@ impl FakeHandlers {
 }
 
 impl PreferenceService for FakeHandlers {
-    fn for_app(&self, _: String, _: Option<PreferenceChange>) -> BoxFuture<'_, Result<TopicPreferences, InboxError>> {
+    fn for_app(&self, _: String, _: Option<AppChange>) -> BoxFuture<'_, Result<AppPreferences, InboxError>> {
         Box::pin(async { Err(InboxError::Unavailable) })
     }
 
