@@ -1,6 +1,7 @@
 //! Whether a person may be contacted, and whether each message reaches the person that it was for. Judged by what
 //! providers receive.
 
+mod addresses;
 mod app_preferences;
 mod combinations;
 mod erasure;

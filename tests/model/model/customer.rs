@@ -16,6 +16,8 @@ pub(crate) struct Customer {
     pub(super) erased_address: Option<(Mailbox, Truth)>,
     pub(super) address: Option<Mailbox>,
     pub(super) address_at: Option<Time>,
+    /// Events spell an email address in upper case, and imports and sign-ups in lower case.
+    pub(super) is_address_from_event: bool,
     /// A merged customer or a sign-up has stated an address then, which may count as the customer's own statement.
     pub(super) address_unclear_until: Option<Time>,
     pub(super) former: BTreeMap<Mailbox, FormerAddress>,

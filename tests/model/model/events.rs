@@ -103,14 +103,29 @@ impl Model {
         }
     }
 
+    /// An undated event that repeats the address does not renew its time, unless it spells the address differently.
+    fn send_address(&mut self, id: Id, mailbox: Mailbox, at: Time, proof: Proof) -> Option<()> {
+        let before = self.customer(id).clone();
+        self.state_address(id, mailbox, at)?;
+        let customer = self.customer_mut(id);
+        customer.is_address_from_event |= customer.address_at == Some(at);
+        if proof == Proof::Live && before.address == Some(mailbox) {
+            customer.address_at = before.address_at;
+            if !before.is_address_from_event {
+                customer.address_unclear_until = Some(at);
+            }
+        }
+        Some(())
+    }
+
     fn accept(&mut self, sent: SentEvent, at: Time) -> Option<()> {
         let SentEvent { id, event, before_step, .. } = sent;
         let proof = if before_step.is_some() { Proof::Dated } else { Proof::Live };
         let rate = self.rate();
         match event {
-            Event::Address(mailbox) => self.state_address(id, mailbox, at)?,
+            Event::Address(mailbox) => self.send_address(id, mailbox, at, proof)?,
             Event::Join(mailbox) => {
-                self.state_address(id, mailbox, at)?;
+                self.send_address(id, mailbox, at, proof)?;
                 self.opt_in(id, &[Grant::Consent], proof, at, Truth::Yes);
             }
             Event::Consent => self.opt_in(id, &[Grant::Consent], proof, at, Truth::Yes),

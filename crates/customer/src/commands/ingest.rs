@@ -187,7 +187,7 @@ fn update_profile(
     } else {
         dismiss(turn, event);
         resolve_tag_changes(turn, event);
-        profile::after_event(&turn.state.profile, event, times, turn.log)
+        profile::after_event(&turn.state.profile, &profile::stated::effective(turn, event), times, turn.log)
     };
     let Some(profile) = after.map_err(AbortReason::Rejected)? else {
         return Ok(());

@@ -1,0 +1,63 @@
+//! A stated address does not replace a known one by accident, and an address finds its customer.
+
+use baton_wire::pb::v1 as pb;
+use jiff::SignedDuration;
+use serde_json::json;
+use tests::waiting::now;
+
+use super::fixture::{RecipientFixture, event, recipients, traits, with_traits};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_address_of_a_send_enters_only_a_profile_that_has_none() {
+    let shop = RecipientFixture::start("").await;
+    for (mark, email) in [("first", "ada@example.org"), ("second", "typo@example.org")] {
+        shop.code("ada", mark, email).await;
+        assert_eq!(recipients(&shop.received("ada", mark).await), [email]);
+        assert_eq!(recipients(&shop.trigger("ada", "receipt-email").await), ["ada@example.org"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undated_repetition_does_not_outdate_a_change_that_is_on_its_way() {
+    let shop = RecipientFixture::start("").await;
+    let change = |email: &str, hours_ago| pb::Event {
+        timestamp: (now() - SignedDuration::from_hours(hours_ago)).to_string(),
+        ..traits("ada", &json!({"email": email}))
+    };
+    let repetition = with_traits(event("ada", "Viewed", &json!({})), &json!({"email": "old@example.org"}));
+    shop.ingest([change("old@example.org", 3), repetition, change("new@example.org", 2)]).await;
+    assert_eq!(recipients(&shop.trigger("ada", "receipt-email").await), ["new@example.org"]);
+
+    // A dated repetition does say that the address was still right.
+    shop.ingest([change("new@example.org", 0), change("older@example.org", 1)]).await;
+    assert_eq!(recipients(&shop.trigger("ada", "receipt-email").await), ["new@example.org"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_national_number_is_sent_only_with_its_country() {
+    let shop = RecipientFixture::start("").await;
+    shop.ingest([traits("ada", &json!({"phone": "0151 12345678"}))]).await;
+    assert!(shop.trigger("ada", "receipt-sms").await.is_empty());
+    let message = shop.call("Message/List", &json!({"customer_id": "ada"})).await["messages"][0].take();
+    assert!(message["state"] == "failed" && message["detail"].to_string().contains("country code"), "{message}");
+    shop.ingest([traits("ada", &json!({"country": "DE"}))]).await;
+    assert_eq!(recipients(&shop.trigger("ada", "receipt-sms").await), ["+4915112345678"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_from_a_former_address_finds_exports_and_erases_its_customer() {
+    let shop = RecipientFixture::start("").await;
+    let has = |id, email| traits(id, &json!({"email": email}));
+    shop.ingest([has("ada", "old@example.org"), has("ada", "new@example.org"), has("ben", "old@example.org")]).await;
+    assert_eq!(shop.operator.run("customer find old@example.org").await.trim(), "ben\nada (former address)");
+    let erase = "customer erase --address old@example.org --reason asked";
+    assert!(shop.operator.try_run(erase).await.unwrap_err().contains("several customers"));
+
+    shop.erase("ben").await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("ada.json");
+    shop.operator.run(&format!("customer export --address old@example.org {}", file.display())).await;
+    assert!(std::fs::read_to_string(file).unwrap().contains("new@example.org"));
+    assert!(shop.operator.run(erase).await.starts_with("erased ada"));
+    assert_eq!(shop.customer("ada").await, None);
+}
