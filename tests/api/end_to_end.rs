@@ -99,7 +99,7 @@ async fn duplicate_is_reported_and_changes_nothing() {
     accepted(connection, vec![signed_up()]).await;
     delivered(&node, "ana").await;
     let before = read_timeline(connection, "ana").await;
-    let repeated = track("ana", "m-1", "Something Else", &json!({}));
+    let repeated = track("ana", "m-1", "Signed Up", &json!({"plan": "other"}));
     for event in [signed_up(), repeated] {
         assert!(matches!(result(connection, event).await, EventResult::Duplicate(_)));
     }

@@ -69,16 +69,18 @@ async fn segment_spec_payloads_are_imported() {
     let payload = |line| {
         let mut payload = serde_json::from_str::<Value>(line).unwrap()["payload"].take();
         let fields = payload.as_object_mut().unwrap();
-        fields.retain(|name, _| !["timestamp", "originalTimestamp", "receivedAt", "sentAt"].contains(&name.as_str()));
+        // Different payloads share a message id.
+        fields.retain(|name, _| {
+            !["timestamp", "originalTimestamp", "receivedAt", "sentAt", "messageId"].contains(&name.as_str())
+        });
         payload
     };
     let payloads: Vec<Value> = payloads.lines().map(payload).collect();
-    // Some payloads share a message id, which makes them duplicates for the same customer.
+
     let mut histories = BTreeMap::<&str, BTreeSet<String>>::new();
     for payload in &payloads {
         if let Some(customer) = ["userId", "user_id", "anonymousId"].iter().find_map(|name| payload[*name].as_str()) {
-            let id = payload["messageId"].as_str().map_or_else(|| payload.to_string(), str::to_owned);
-            histories.entry(customer).or_default().insert(id);
+            histories.entry(customer).or_default().insert(payload.to_string());
         }
     }
 

@@ -21,9 +21,11 @@ async fn spec_and_library_payloads_are_accepted() {
     let lines = |text: &'static str| text.lines().map(|line| line.parse::<Value>().unwrap());
     for mut printed in lines(include_str!("../../crates/wire/data/segment-payloads.jsonl")) {
         let call = printed["payload"].as_object_mut().unwrap();
-        // Some payloads have no customer id, and all are years old.
+        // Some payloads have no customer id or share a message id, and all are years old.
         call.entry("anonymousId").or_insert("reader".into());
-        call.retain(|name, _| !["timestamp", "originalTimestamp", "receivedAt", "sentAt"].contains(&name.as_str()));
+        call.retain(|name, _| {
+            !["timestamp", "originalTimestamp", "receivedAt", "sentAt", "messageId"].contains(&name.as_str())
+        });
         let path = format!("/v1/{}", call.get("type").or(call.get("action")).unwrap().as_str().unwrap());
         let mut body = shop.post(&path, &printed["payload"]).await.json();
         let warnings = body.as_object_mut().unwrap().remove("warnings");

@@ -18,6 +18,7 @@ use baton_control::suppression::SuppressionList;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_model::conversation::{ACTION_MARK, AgentAction};
 use baton_model::event::{Event, EventWarning, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
@@ -82,7 +83,13 @@ impl EventIngester for LocalEvents {
         }
         let embedded = self.customers_to_embed(&events);
         let mut parts: BTreeMap<(ShardId, bool), ShardEvents> = BTreeMap::new();
+        let format = self.customers.system.format();
+        let library = self.definitions.newest();
         for (position, mut event) in events.into_iter().enumerate() {
+            event.event.origin.take_if(|_| format < DataFormat::ORIGINS);
+            if format >= DataFormat::NO_LOST_OPT_OUTS {
+                baton_customer::correct_spelling(&mut event.event, &library.current().taxonomy);
+            }
             if [MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED].contains(&event.event.name.as_str()) {
                 self.hide_links(&mut event.event);
             }

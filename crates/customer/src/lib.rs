@@ -74,6 +74,7 @@ pub use profile::device::{DEVICE_REMOVED, registered_device, token_in};
 pub use profile::imported::{ImportedConsent, UNDONE_IMPORT};
 pub use profile::is_statement;
 pub use profile::parts::was_tag_removed_after;
+pub use profile::spelling::correct_spelling;
 pub use profile::statement_of;
 pub use render_inputs::RenderInputs;
 pub use response::{

@@ -11,6 +11,7 @@ mod group;
 pub(crate) mod imported;
 mod last_seen;
 pub(crate) mod parts;
+pub(crate) mod spelling;
 pub(crate) mod stated;
 pub(crate) mod subscription;
 pub(crate) mod ticket;

@@ -62,6 +62,7 @@ static BUILT_IN: LazyLock<[Channel; 3]> = LazyLock::new(|| {
 pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<String>, EventRejection> {
     let refuse =
         |field: &str, detail| EventRejection { reason: ReasonCode::InvalidEvent, field: field.to_owned(), detail };
+    profile::spelling::correct_spelling(event, taxonomy);
     if event.kind == EventKind::Alias
         || RESERVED.contains(&event.name.as_str())
         || profile::reserved_handler(event).is_some()

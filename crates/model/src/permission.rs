@@ -22,6 +22,7 @@ use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
 use crate::suppression::SuppressionCause;
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
+use crate::text_id::is_spelt_alike;
 use crate::text_id::{CustomerId, PurposeId, TopicId};
 
 /// The properties of a message that determine which permissions it needs.
@@ -184,6 +185,13 @@ fn check_subscription(
     for (id, opt_out) in opt_outs {
         if let Some(topic) = topic.filter(|topic| taxonomy.topic_on(topic, channel.kind).as_ref() == Some(id)) {
             return Some(Err(format!("`{topic}` unsubscribed on `{}`", channel.id)));
+        }
+        // This opt-out arrived before its topic was published, and so kept the sender's spelling.
+        if let Some(topic) = topic.filter(|topic| is_spelt_alike(topic.as_str(), id.as_str()))
+            && !taxonomy.topics.contains_key(id)
+            && !profile.opt_in(Some(topic), channel.kind).is_some_and(|opt_in| opt_in.reverses(opt_out))
+        {
+            return Some(Err(format!("`{topic}` unsubscribed")));
         }
         // An erasure preserved this opt-out from an entry of the suppression list, so lifting that entry also ends it.
         if *id == channel.kind.all_topics()

@@ -221,6 +221,8 @@ reason_codes! {
     TooOld = "too_old",
     /// A field of a reserved event is missing or invalid.
     InvalidEvent = "invalid_event",
+    /// An event with another name has the same message id.
+    IdReused = "id_reused",
     /// An internal error. The detail names the dead letter, which is the record of the failed input.
     Internal = "internal",
     /// A message of higher priority is about to go out.

@@ -58,6 +58,17 @@ pub(crate) fn check(kind: &'static str, bytes_max: usize, text: &str) -> Result<
     }
 }
 
+/// Whether two names differ at most in case, spaces and punctuation. A `/` counts, because it separates a topic from a
+/// type of channel, and so does the `*` that stands for all topics.
+pub fn is_spelt_alike(one: &str, other: &str) -> bool {
+    fn letters(name: &str) -> impl Iterator<Item = char> {
+        let is_significant =
+            |sign: &char| !sign.is_ascii() || sign.is_ascii_alphanumeric() || matches!(sign, '/' | '*');
+        name.chars().filter(is_significant).flat_map(char::to_lowercase)
+    }
+    letters(one).eq(letters(other))
+}
+
 /// Returns the JSON Schema of an identifier. It counts characters, not bytes, so it may allow a little more than
 /// [`check`].
 fn schema(kind: &str, bytes_max: usize) -> schemars::Schema {

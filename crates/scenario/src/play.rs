@@ -192,7 +192,11 @@ impl<'s> ScenarioRunner<'s> {
         }
         self.advance(self.at)?;
         let command = match line.verb.as_str() {
-            "event" => CustomerCommand::Ingest(Box::new(event::parse(line, EventKind::Track, self.at, &self.zone)?)),
+            "event" => {
+                let mut event = event::parse(line, EventKind::Track, self.at, &self.zone)?;
+                baton_customer::correct_spelling(&mut event, &self.shard.library.current().taxonomy);
+                CustomerCommand::Ingest(Box::new(event))
+            }
             "identify" => {
                 CustomerCommand::Ingest(Box::new(event::parse(line, EventKind::Identify, self.at, &self.zone)?))
             }

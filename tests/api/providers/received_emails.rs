@@ -270,7 +270,8 @@ async fn an_erased_person_who_writes_is_not_imported_again() {
     assert!(import().await.contains("a customer with this address was erased"));
 
     caller.run("cluster settings --merge-subscribers on").await;
-    let with_id = request.replace("\"subscribed\"", "\"customer_id\":\"ada\",\"subscribed\"");
+    let with_id = request
+        .replace("\"subscribed\"", r#""customer_id":"ada","traits_json":"{\"email_verified\":true}","subscribed""#);
     for _ in 0..2 {
         let response = caller.post("/baton.v1.ContactService/Import", &with_id).await.body;
         assert!(response.contains("a customer with this address was erased"), "{response}");

@@ -39,9 +39,10 @@ async fn refusals_and_reused_ids_get_warnings_that_statistics_and_explanations_c
 
     let order = event("ada", "Ordered", &json!({"total": 5}));
     assert!(shop.ingest([order.clone(), order.clone()]).await.is_empty());
-    for other in [event("ada", "Refunded", &json!({"total": 5})), event("ada", "Ordered", &json!({"total": 6}))] {
-        assert_eq!(shop.ingest([pb::Event { message_id: order.message_id.clone(), ..other }]).await, ["id_reused"]);
-    }
+    let with_its_id = |other| pb::Event { message_id: order.message_id.clone(), ..other };
+    assert_eq!(shop.ingest([with_its_id(event("ada", "Ordered", &json!({"total": 6})))]).await, ["id_reused"]);
+    let answers = shop.client.ingest(vec![with_its_id(event("ada", "Refunded", &json!({"total": 5})))]).await;
+    assert!(format!("{answers:?}").contains("Rejected") && format!("{answers:?}").contains("id_reused"), "{answers:?}");
     let id = shop.code("ada", "code", "ada@example.org").await;
     let again = json!({"customer_id": "ada", "template": "note", "idempotency_key": "code"});
     assert_eq!(shop.call("Message/Send", &again).await["warnings"][0]["field"], "idempotency_key");

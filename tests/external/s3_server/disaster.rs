@@ -193,8 +193,9 @@ async fn check(operator: &TestCaller, number: usize, received: &ProviderRequests
             .then_some(())
     };
     eventually(&id, &is_settled).await;
+    let name = if act == CustomerAction::Unsubscribe { "Subscription Changed" } else { "Viewed" };
     let answers =
-        client.ingest(vec![track(&id, "act", "Viewed", &json!({})), track(&id, "probe", "Probe", &json!({}))]).await;
+        client.ingest(vec![track(&id, "act", name, &json!({})), track(&id, "probe", "Probe", &json!({}))]).await;
     assert_eq!(
         matches!(answers[0], Answer::Duplicate),
         matches!(act, CustomerAction::Event | CustomerAction::Unsubscribe),

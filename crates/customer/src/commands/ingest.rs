@@ -21,6 +21,7 @@ use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::tags::{TAGS_TRAIT, TagChanges};
 use baton_model::text_id::JourneyId;
+use baton_model::text_id::is_spelt_alike;
 
 use crate::phases::{entries, exits, fire_timers, goals, measures, pass};
 use crate::profile::{self, EventTimes};
@@ -122,9 +123,20 @@ pub(super) fn is_duplicate(turn: &Turn<'_>, event: &Event) -> bool {
     turn.log.is_duplicate(event, turn.at, turn.environment.settings)
 }
 
-/// Fails if the event is a duplicate.
+/// Fails if the event is a duplicate, or has the id of another event.
 pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReason> {
-    if is_duplicate(turn, event) { Err(AbortReason::Duplicate(warnings::reused_id(turn, event))) } else { Ok(()) }
+    if !is_duplicate(turn, event) {
+        return Ok(());
+    }
+    let other_name = warnings::first_with_id(turn, event).map(|first| first.name.clone()).filter(|name| {
+        turn.supports(DataFormat::NO_LOST_OPT_OUTS) && !is_spelt_alike(name.as_str(), event.name.as_str())
+    });
+    let Some(name) = other_name else { return Err(AbortReason::Duplicate(warnings::reused_id(turn, event))) };
+    Err(AbortReason::Rejected(EventRejection {
+        reason: ReasonCode::IdReused,
+        field: "message_id".to_owned(),
+        detail: format!("the id was already used for `{name}`: give each event its own id"),
+    }))
 }
 
 /// The journey that the event is to start, if any. Refuses the event if that journey has no API entry.

@@ -1,0 +1,44 @@
+//! An opt-out applies however its names are spelt.
+
+use baton_client::Answer;
+use serde_json::json;
+
+use super::fixture::{RecipientFixture, event, subscription};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn case_and_punctuation_do_not_matter_in_a_permission_event() {
+    let shop = RecipientFixture::start("").await;
+    for (id, name, properties) in [
+        ("ada", "subscription_changed", json!({"topic": "offers", "status": "unsubscribed"})),
+        ("ben", "Subscription Changed", json!({"topic": "Offers", "status": "unsubscribed"})),
+        ("cleo", "SubscriptionChanged", json!({"topic": "OFFERS/Email", "status": "Unsubscribed"})),
+        ("dan", "consent.changed", json!({"purpose": "Ads", "status": "denied"})),
+    ] {
+        shop.join(id).await;
+        assert_eq!(shop.ingest([event(id, name, &properties)]).await, [""; 0], "{id}");
+        assert!(shop.trigger(id, "offer-email").await.is_empty(), "{id}");
+    }
+    shop.ingest([event("ada", "subscription-changed", &json!({"topic": "Offers", "status": "subscribed"}))]).await;
+    assert_eq!(shop.trigger("ada", "offer-email").await.len(), 1);
+
+    let of_a_plan = event("ada", "subscription_changed", &json!({"plan": "pro", "status": "active"}));
+    assert_eq!(shop.ingest([of_a_plan]).await, ["near_special_event"]);
+    let without_topic = event("ada", "subscription_changed", &json!({"status": "unsubscribed"}));
+    assert!(matches!(shop.client.ingest(vec![without_topic]).await[..], [Answer::Rejected { .. }]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_of_an_unknown_topic_applies_once_that_is_published() {
+    let shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    assert_eq!(shop.ingest([subscription("ada", "Weekly News", "unsubscribed")]).await, ["not_published"]);
+    let weekly = "
+{kind: Topic, id: weekly-news, default: subscribed}
+---
+{kind: Journey, id: weekly, category: marketing, topic: weekly-news, purpose: ads, entry: {event: weekly},
+  steps: [{id: send, message: {channel: email, template: offer}}]}";
+    shop.operator.apply(weekly).await;
+    assert!(shop.trigger("ada", "weekly").await.is_empty());
+    shop.ingest([subscription("ada", "weekly-news", "subscribed")]).await;
+    assert_eq!(shop.trigger("ada", "weekly").await.len(), 1);
+}
