@@ -6,7 +6,6 @@
 
 mod address_filter;
 mod journals;
-mod meta_sequence;
 mod reclaimer;
 mod scrub;
 mod tiered_compaction;
@@ -91,9 +90,7 @@ impl FjallStore {
             }
             opened => opened,
         };
-        let database = database
-            .and_then(|database| meta_sequence::recover(&database, directory).map(|()| database))
-            .map_err(|e| to_record_error("open the record store", e))?;
+        let database = database.map_err(|e| to_record_error("open the record store", e))?;
         let background =
             BackgroundWorkers::start(directory).map_err(|e| to_record_error("start the record store", e.into()))?;
         Ok(Self {
