@@ -90,7 +90,7 @@ async fn only_the_readers_who_see_a_block_use_its_code() {
     let design = "{kind: Template, id: note, subject: Offer, blocks: [{text: Hello}, {code: vips, if: customer.vip}]}";
     shop.apply(&[design, &journey("sale", NOW)].join("\n---\n")).await;
     let sent = shop.sent_by("02T10:00").await;
-    let code = |line: &String| ["A1", "B2"].into_iter().find(|code| line.contains(&format!("\n{code}\n")));
+    let code = |line: &String| ["A1", "B2"].into_iter().find(|code| line.ends_with(&format!("\n{code}")));
     let codes: Vec<_> = sent.iter().map(code).collect();
     assert_eq!(codes.iter().map(Option::is_some).collect::<Vec<_>>(), [true, false, false, true], "{sent:?}");
     assert_eq!(codes.iter().flatten().collect::<BTreeSet<_>>().len(), 2);
