@@ -82,10 +82,19 @@ impl AttemptJob {
         if permit.topic.is_none() && permit.is_to_customer() {
             return None;
         }
-        let definitions = self.definitions(permit)?;
-        let journey = definitions.journeys.get(&permit.journey)?;
-        let (_, message) = journey.messages().find(|(step, _)| **step == permit.step)?;
-        definitions.opt_out_obstacle(journey, message, &permit.channel, self.ports.links.is_configured())
+        let obstacle_in = |definitions: &Definitions| {
+            let journey = definitions.journeys.get(&permit.journey)?;
+            let (_, message) = journey.messages().find(|(step, _)| **step == permit.step)?;
+            definitions.opt_out_obstacle(journey, message, &permit.channel, self.ports.links.is_configured())
+        };
+        match obstacle_in(self.definitions(permit)?.as_ref())? {
+            // The enrolment keeps its version. Once the newest one is corrected, the email goes out without its copies.
+            OptOutObstacle::Copies => {
+                let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
+                obstacle_in(library.current())
+            }
+            obstacle => Some(obstacle),
+        }
     }
 
     /// Returns the number of SMS parts after the first, and the price of each, if the channel charges per part.
@@ -126,10 +135,15 @@ impl AttemptJob {
         let thread_wait = self.permit_times.map(|(_, applied_at)| ports.clock.machine_now().since(applied_at));
         let route = route(&permit);
         let screening = self.screening(&permit);
+        let has_own_link = permit.topic.is_some() && permit.is_to_customer();
         let mut delivery = match self.render(permit, screening.destination.as_ref()) {
             Ok(delivery) => delivery,
             Err(ended) => return ended.into(),
         };
+        if has_own_link && let RenderedMessage::Email(email) = &mut delivery.message {
+            email.extras.cc.clear();
+            email.extras.bcc.clear();
+        }
         if let Err(error) = self.attach_promptly(&mut delivery.message, delivery.category).await {
             return items_error_outcome(error, &delivery.sensitive).into();
         }
