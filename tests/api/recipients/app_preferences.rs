@@ -1,7 +1,9 @@
 //! Preferences as JSON, under an inbox key.
 
+use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::curl::{CurlResponse, curl, public_address};
+use tests::waiting::now;
 
 use super::fixture::{RecipientFixture, consent, traits};
 
@@ -74,6 +76,10 @@ async fn an_app_says_what_blocks_a_topic_and_takes_the_missing_consent() {
     };
     let no_consent = json!([{"reason": "consent", "purpose": "ads"}]);
     check(json!({"topics": {"offers": true}}), no_consent.clone()).await;
+    let queued = pb::Event { timestamp: now().to_string(), ..consent("ada", "granted") };
+    check(json!({"consents": {"ads": false}}), no_consent.clone()).await;
+    shop.ingest([queued]).await;
+    check(json!({}), no_consent.clone()).await;
     check(json!({"consents": {"ads": true}}), json!([])).await;
     assert_eq!(call(&shop, &key, Some(json!({"consents": {"ads": false, "adds": true}}))).await.status, 400);
     check(json!({}), no_consent).await;

@@ -54,7 +54,8 @@ impl CustomerPreferences {
         AppPreferences { blockers: blockers.collect(), consents: consents.collect(), choices }
     }
 
-    /// Records the consents that differ from the customer's. Those of a parked customer may be out of date.
+    /// Records each refusal, because an older grant may still be on its way, and each grant that is new. The consents
+    /// of a parked customer may be out of date.
     async fn save_consents(
         &self,
         target: &UnsubscribeTarget,
@@ -64,7 +65,7 @@ impl CustomerPreferences {
         let library = self.definitions.newest();
         let changed = consents.iter().filter(|(purpose, is_granted)| {
             library.current().taxonomy.purposes.contains_key(*purpose)
-                && (known.is_parked || known.granted_purposes.contains(*purpose) != **is_granted)
+                && (!**is_granted || known.is_parked || !known.granted_purposes.contains(*purpose))
         });
         let statement = |(purpose, is_granted): (&PurposeId, &bool)| {
             let status = if *is_granted { "granted" } else { "denied" };
