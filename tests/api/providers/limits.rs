@@ -168,6 +168,7 @@ async fn a_stop_survives_a_merge_and_a_late_report_and_can_begin_again() {
         let health = eventually("the stop", async || fixture.operator.try_run("cluster health").await.err()).await;
         assert!(health.contains("account locked"), "{health}");
         twilio.take_requests();
+        sent
     };
     let probe = async || {
         let customer = unique_id();
@@ -176,7 +177,7 @@ async fn a_stop_survives_a_merge_and_a_late_report_and_can_begin_again() {
         vonage.take_requests();
         twilio.take_requests().pop().map(|_| message)
     };
-    outage().await;
+    let sent = outage().await;
     let merged = eventually("a probe", probe).await;
     fixture.add_customer("primary", twilio, &json!({})).await;
     fixture.operator.run(&format!("customer merge {} primary --reason same", merged.customer_id)).await;
@@ -193,6 +194,8 @@ async fn a_stop_survives_a_merge_and_a_late_report_and_can_begin_again() {
     fixture.operator.run("cluster kill-switch --journey receipt --off").await;
     lose(&late, "account locked").await;
     is_resent(&late.customer_id, &late).await;
+    lose(&sent[0][0], "account locked").await;
+    assert_eq!(fixture.newest("c0").await.resend_of, "", "a repeated report about a message that was no probe");
 
     // Messages count again from the next bucket of ten seconds.
     tokio::time::sleep(Duration::from_secs(10)).await;

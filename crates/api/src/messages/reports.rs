@@ -121,7 +121,9 @@ impl MessageService {
         let probed = self.probed_providers(&record, &stops);
         // After a merge, the attempts are in the history of the other id.
         let provider = provider.or_else(|| probed.first().cloned().filter(|_| is_failure)).unwrap_or_default();
-        let is_lost_probe = status == MessageStatus::Undelivered && probed.contains(&provider);
+        // After a switch has ended, a repeated report may be about a message that was lost before it began.
+        let is_lost_probe =
+            status == MessageStatus::Undelivered && probed.contains(&provider) && !(is_known && stops.is_empty());
         let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, is_suspected };
         self.customers.execute(customer, command).await?;
         if is_lost_probe && record.kind.category != Category::Marketing {

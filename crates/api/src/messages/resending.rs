@@ -87,9 +87,12 @@ impl MessageService {
         Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, new_send).await?) })
     }
 
-    /// Repeats a message that Baton risked at a stopped provider, and that did not arrive. If it cannot be resent, such
-    /// as a sensitive code, it remains visible as undelivered.
+    /// Repeats a message that Baton risked at a stopped provider, and that did not arrive, unless someone has resent
+    /// it. If it cannot be resent, such as a sensitive code, it remains visible as undelivered.
     pub(super) async fn resend_probe(&self, known: Customer, probe: OutboundMessage) -> Result<(), QueryError> {
+        if known.sections().ledger.detached().iter().any(|(id, send)| send.origin == probe.id && *id != probe.id) {
+            return Ok(());
+        }
         let by = SendingPause::BY_REPUTATION.parse().expect("the name is valid");
         let new_send = probe.id.for_resend("baton/probe");
         match self.resend_once(known, probe, new_send, by, "the probe was not delivered".to_owned()).await {
