@@ -55,17 +55,21 @@ impl Definitions {
         has_links: bool,
     ) -> Option<OptOutObstacle> {
         let is_marketing = journey.category == Category::Marketing;
+        let email = self.templates.get(&message.template).map(|template| &template.content.email);
+        let is_email = self.taxonomy.channels.get(channel).is_some_and(|it| it.kind == ChannelKind::Email);
+        let mut copies = email.filter(|_| is_email).into_iter().flat_map(|email| email.cc.iter().chain(&email.bcc));
         if let Some(to) = &message.to {
+            let is_computed = matches!(to, ValueBinding::Expression(_)) || copies.any(|liquid| liquid.contains('{'));
             // The sign-up form asks the address itself for its consent.
-            let is_computed = matches!(to, ValueBinding::Expression(_)) && message.confirm.is_none();
-            return (is_marketing && is_computed).then_some(OptOutObstacle::OtherRecipient);
+            return (is_marketing && is_computed && message.confirm.is_none())
+                .then_some(OptOutObstacle::OtherRecipient);
         }
-        self.taxonomy.channels.get(channel).filter(|it| it.kind == ChannelKind::Email && message.topic.is_some())?;
-        let email = &self.templates.get(&message.template)?.content.email;
-        if email.cc.is_empty() && email.bcc.is_empty() {
-            (is_marketing && !has_links).then_some(OptOutObstacle::NoPublicUrl)
+        if !is_email || message.topic.is_none() {
+            None
+        } else if is_marketing && !has_links {
+            Some(OptOutObstacle::NoPublicUrl)
         } else {
-            Some(OptOutObstacle::Copies)
+            copies.next().map(|_| OptOutObstacle::Copies)
         }
     }
 

@@ -38,6 +38,10 @@ async fn a_publish_refuses_marketing_to_others_and_copies_of_the_link() {
     let shop = RecipientFixture::start("").await;
     for (documents, expected) in [
         (documents("", "marketing", ", to: context.friend"), "has not consented"),
+        (
+            documents(", cc: '{{ context.friend }}'", "marketing", ", to: {value: boss@example.org}"),
+            "has not consented",
+        ),
         (documents(", cc: boss@example.org", "marketing", ""), "its reader can unsubscribe them"),
         (
             documents(", bcc: books@example.org", "transactional", "").replace(" purpose: ads,", ""),
