@@ -31,6 +31,13 @@ async fn an_undated_repetition_does_not_outdate_a_change_that_is_on_its_way() {
     // A dated repetition does say that the address was still right.
     shop.ingest([change("new@example.org", 0), change("older@example.org", 1)]).await;
     assert_eq!(recipients(&shop.trigger("ada", "receipt-email").await), ["new@example.org"]);
+
+    // So does an agent.
+    let of_ben = |event| pb::Event { customer_id: "ben".to_owned(), ..event };
+    shop.ingest([of_ben(change("ben@example.org", 2))]).await;
+    shop.operator.run("customer correct ben ben@example.org --reason asked").await;
+    shop.ingest([of_ben(change("wrong@example.org", 1))]).await;
+    assert_eq!(recipients(&shop.trigger("ben", "receipt-email").await), ["ben@example.org"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

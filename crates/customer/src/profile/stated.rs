@@ -19,9 +19,10 @@ pub(crate) fn effective<'e>(turn: &Turn<'_>, event: &'e Event) -> Cow<'e, Event>
         return Cow::Borrowed(event);
     }
     let is_send = event.origin() == EventOrigin::Send;
+    // An agent has just checked the value, so it is true as of now.
+    let is_undated = event.client_timestamp.is_none() && event.origin() != EventOrigin::Support;
     let is_ignored = |name: &str, value: &Value| {
-        (event.client_timestamp.is_none() && is_repeated(&turn.state.profile, name, value))
-            || (is_send && would_readdress(turn, name))
+        (is_undated && is_repeated(&turn.state.profile, name, value)) || (is_send && would_readdress(turn, name))
     };
     if !event.traits.iter().any(|(name, value)| is_ignored(name, value)) {
         return Cow::Borrowed(event);
