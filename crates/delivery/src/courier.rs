@@ -139,6 +139,7 @@ impl ProviderAdmission for NodeAdmission {
                 Err(ScreeningRefusal::Never(reason)) => return Err(reason),
             }
             if address.as_ref().is_some_and(is_national) {
+                parts.providers.national_numbers.record(parts.providers.clock.machine_now());
                 return Err(Reason::new(ReasonCode::Provider, NO_COUNTRY_CODE));
             }
             let send = delivery.send_id;

@@ -2,7 +2,7 @@
 //! the metrics.
 
 use std::collections::BTreeMap;
-
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_actors::WaitingSendGroup;
@@ -10,6 +10,7 @@ use baton_control::suppression::SuppressionList;
 use baton_model::number::format_duration;
 use baton_model::plural::counted;
 use baton_model::send::Category;
+use baton_ports::clock::MachineTime;
 use baton_ports::courier::AdmissionBlocker;
 
 use crate::provider_health::ProviderHealth;
@@ -22,8 +23,20 @@ const OTHERS_LATE_AFTER: Duration = Duration::from_hours(1);
 /// Confirmations of the suppression list pause during an election. A longer pause is a problem.
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(3);
 
-/// How long a streak of refusals is reported after the last such message.
+/// How long a streak of refusals, or a number without a country, is reported after the last such message.
 const REPORTED_FOR: Duration = Duration::from_hours(24);
+
+/// The number of messages to phone numbers without a known country, and the time of the latest.
+#[derive(Debug, Default)]
+pub struct NationalNumberCounter(Mutex<Option<(u64, MachineTime)>>);
+
+impl NationalNumberCounter {
+    /// Counts one such number.
+    pub fn record(&self, now: MachineTime) {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *known = Some((known.map_or(0, |(count, _)| count) + 1, now));
+    }
+}
 
 impl ProviderHealth {
     /// Describes the delivery problems that make this node unhealthy.
@@ -46,7 +59,14 @@ impl ProviderHealth {
 
     /// Describes the problems that need attention although messages are being sent.
     pub fn warnings(&self) -> Vec<String> {
-        describe_late_queues(&self.waiting.all(), true)
+        let known = *self.national_numbers.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let recent = known.filter(|(_, last)| self.clock.machine_now().since(*last) < REPORTED_FOR);
+        let advice = "store numbers with `+`, or set the trait `address.country` or delivery.default_country";
+        recent
+            .map(|(count, _)| format!("failed messages to phone numbers without a known country: {count}; {advice}"))
+            .into_iter()
+            .chain(describe_late_queues(&self.waiting.all(), true))
+            .collect()
     }
 
     pub(crate) fn measure_delays(&self, list: &SuppressionList) {

@@ -2,7 +2,7 @@
 //!
 //! * [`providers`] builds the providers from the node's configuration.
 //! * [`courier`] makes the last checks before each request, such as the suppression list.
-//! * [`provider_health`] and `delivery_health` track failures and delays.
+//! * [`provider_health`] and [`delivery_health`] track failures and delays.
 //! * [`stops`] applies the kill switches that Baton turns on when messages do not arrive.
 //! * [`links`] and [`tracked_links`] sign the links in messages, and [`items`] looks up catalog items.
 //!
@@ -10,7 +10,7 @@
 //! `baton-api` or `baton-ingress`.
 
 pub mod courier;
-mod delivery_health;
+pub mod delivery_health;
 pub mod inbound;
 pub mod items;
 pub mod links;

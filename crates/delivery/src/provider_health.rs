@@ -16,6 +16,7 @@ use baton_telemetry::{Metrics, ProviderGauges};
 use jiff::Timestamp;
 use tokio::time::sleep;
 
+use crate::delivery_health::NationalNumberCounter;
 use crate::inbound::InboundActivity;
 use crate::providers::{RecipeAccount, RelayInbound};
 
@@ -62,7 +63,8 @@ pub struct ProviderHealth {
     pub waiting: Arc<WaitingSends>,
     /// The rules that are too expensive to evaluate.
     pub rules: Arc<FailingRules>,
-
+    /// Counts phone numbers that lack a country code.
+    pub national_numbers: NationalNumberCounter,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
     /// The node's metrics.

@@ -47,6 +47,8 @@ async fn a_national_number_is_sent_only_with_its_country() {
     assert!(shop.trigger("ada", "receipt-sms").await.is_empty());
     let message = shop.call("Message/List", &json!({"customer_id": "ada"})).await["messages"][0].take();
     assert!(message["state"] == "failed" && message["detail"].to_string().contains("country code"), "{message}");
+    let health = shop.operator.try_run("cluster health").await.unwrap_or_else(|output| output);
+    assert!(health.contains("phone numbers without a known country: 1"), "{health}");
     shop.ingest([traits("ada", &json!({"country": "DE"}))]).await;
     assert_eq!(recipients(&shop.trigger("ada", "receipt-sms").await), ["+4915112345678"]);
 }

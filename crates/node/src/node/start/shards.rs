@@ -13,6 +13,7 @@ use baton_control::settings::SettingsUpdater;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_delivery::courier::{CourierParts, NodeCourier};
+use baton_delivery::delivery_health::NationalNumberCounter;
 use baton_delivery::inbound::InboundActivity;
 use baton_delivery::items::{AttachmentDownloader, CatalogItems, CatalogServiceClient};
 use baton_delivery::links::MessageLinks;
@@ -83,7 +84,7 @@ pub(super) async fn start(
         inbound: InboundActivity::default(),
         waiting: Arc::default(),
         rules: Arc::new(FailingRules::new(Arc::clone(definitions), context.clock(), Arc::clone(&context.metrics))),
-
+        national_numbers: NationalNumberCounter::default(),
         clock: context.clock(),
         metrics: Arc::clone(&context.metrics),
     });
