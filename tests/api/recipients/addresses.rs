@@ -54,19 +54,22 @@ async fn a_national_number_is_sent_only_with_its_country() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_from_a_former_address_finds_exports_and_erases_its_customer() {
+async fn an_address_exports_and_erases_only_its_sole_present_holder() {
     let shop = RecipientFixture::start("").await;
     let has = |id, email| traits(id, &json!({"email": email}));
     shop.ingest([has("ada", "old@example.org"), has("ada", "new@example.org"), has("ben", "old@example.org")]).await;
     assert_eq!(shop.operator.run("customer find old@example.org").await.trim(), "ben\nada (former address)");
-    let erase = "customer erase --address old@example.org --reason asked";
-    assert!(shop.operator.try_run(erase).await.unwrap_err().contains("several customers"));
-
+    let refusal = async || shop.operator.try_run("customer erase --address old@example.org --reason asked").await;
+    assert!(refusal().await.unwrap_err().contains("nothing was done"));
     shop.erase("ben").await;
+    assert!(refusal().await.unwrap_err().contains("ada (former address)"));
+
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("ada.json");
-    shop.operator.run(&format!("customer export --address old@example.org {}", file.display())).await;
-    assert!(std::fs::read_to_string(file).unwrap().contains("new@example.org"));
-    assert!(shop.operator.run(erase).await.starts_with("erased ada"));
+    shop.operator.run(&format!("customer export --address new@example.org {}", file.display())).await;
+    assert!(std::fs::read_to_string(file).unwrap().contains("old@example.org"));
+    assert!(
+        shop.operator.run("customer erase --address new@example.org --reason asked").await.starts_with("erased ada")
+    );
     assert_eq!(shop.customer("ada").await, None);
 }

@@ -31,7 +31,7 @@ pub struct CustomerEraseArgs {
     /// ID of the customer
     #[arg(required_unless_present_any = ["file", "address"], conflicts_with_all = ["file", "address"])]
     customer_id: Option<String>,
-    /// Erase the one customer who has or had this email address or phone number
+    /// Erase the one customer who has this email address or phone number
     #[arg(long, conflicts_with = "file")]
     address: Option<String>,
     /// CSV, JSON or .xlsx file that lists the customers to erase

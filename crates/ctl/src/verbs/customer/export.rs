@@ -18,7 +18,7 @@ pub struct CustomerExportArgs {
     /// ID of the customer
     #[arg(required_unless_present = "address", conflicts_with = "address")]
     customer_id: Option<String>,
-    /// Export the one customer who has or had this email address or phone number
+    /// Export the one customer who has this email address or phone number
     #[arg(long)]
     address: Option<String>,
     /// JSON file to write; it is readable only by you, and appears only when it is complete

@@ -28,15 +28,15 @@ impl CustomerFindArgs {
 }
 
 impl Holders {
-    /// Returns the one customer who has the address, or has had it. People share addresses, so the operator must choose
-    /// among several.
+    /// Returns the customer who has the address, if nobody else has had it. Otherwise the operator must choose, because
+    /// people share addresses, and a former one may have been a typing error.
     pub(super) async fn find_only(connection: &ClusterConnection, address: &str) -> Result<String, CliError> {
         let holders = Self::find(connection, address).await?;
-        if let [only] = &[&holders.current[..], &holders.former].concat()[..] {
+        if let ([only], []) = (&holders.current[..], &holders.former[..]) {
             return Ok(only.clone());
         }
-        let message = format!("several customers have or had the address `{address}`; nothing was done");
-        let advice = "check these customers, and name each by their ID";
+        let message = format!("the address `{address}` is shared, or is a former one; nothing was done");
+        let advice = "check which of these customers is the person, and name them by their ID";
         Err(CliError { details: holders.lines(), ..CliError::new(CliExit::Refused, message, advice) })
     }
 
