@@ -158,6 +158,11 @@ async fn a_customers_reply_to_a_forwarded_email_is_their_own() {
     relay.receive("ben@example.org", &answers, "Forwarded").await;
     assert!(thread(caller, "ben").await.to_string().contains("Forwarded"));
     assert!(!caller.run("customer timeline ada -o json").await.contains("Forwarded"));
+
+    caller.run("event send stranger --trait email=work@example.org --trait email_verified=false").await;
+    relay.receive("work@example.org", &answers, "From my office").await;
+    assert!(thread(caller, "ada").await.to_string().contains("From my office"));
+    assert!(!caller.run("customer timeline stranger -o json").await.contains("From my office"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -134,8 +134,7 @@ impl ProviderCallbacks {
         }
         // The customer may have forwarded the email, so the sender does not speak for them. A sender who is a customer
         // keeps their own words, so that their export has them and their erasure removes them.
-        let holders = AddressHolders(holders.to_vec());
-        match retry(|| self.calls.resolve(&holders)).await?.filter(|owner| !owner.is_shared && !is_own_address) {
+        match retry(|| self.calls.owner(&reply.from)).await?.filter(|owner| !owner.is_shared && !is_own_address) {
             Some(author) => self.ingest(&author.id, event.clone()).await.map(Some),
             None => self.ingest_unverified(&customer, reply, event).await.map(Some),
         }
