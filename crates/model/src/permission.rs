@@ -81,7 +81,7 @@ pub fn may_contact(
             record_check("consent", ReasonCode::Consent, Err(detail))?;
         }
         if let Some(purpose) = contact.purpose.as_ref().filter(|_| contact.category == Category::Marketing) {
-            record_check("consent", ReasonCode::Consent, check_consent(profile, purpose))?;
+            record_check("consent", ReasonCode::Consent, check_consent(profile, purpose, taxonomy))?;
         }
         if let Some(result) = check_subscription(contact, profile, recipient, taxonomy) {
             record_check("subscription", ReasonCode::Unsubscribed, result)?;
@@ -158,8 +158,17 @@ pub fn has_only_written(profile: &Profile) -> bool {
 }
 
 /// Fails unless the customer has explicitly granted the purpose.
-fn check_consent(profile: &Profile, purpose: &PurposeId) -> CheckResult {
-    match profile.consents.get(purpose) {
+fn check_consent(profile: &Profile, purpose: &PurposeId, taxonomy: &Taxonomy) -> CheckResult {
+    let exact = profile.consents.get(purpose);
+    // A withdrawal keeps the sender's spelling if it is older than its purpose, or than data format 11.
+    let misspelt = profile.consents.iter().find(|(id, statement)| {
+        statement.value != Consent::Granted
+            && *id != purpose
+            && is_spelt_alike(id.as_str(), purpose.as_str())
+            && !taxonomy.purposes.contains_key(*id)
+            && exact.is_none_or(|exact| exact.at <= statement.at)
+    });
+    match misspelt.map(|(_, statement)| statement).or(exact) {
         Some(statement) if statement.value == Consent::Granted => {
             Ok(format!("`{purpose}` granted ({})", statement.source))
         }
@@ -187,7 +196,11 @@ fn check_subscription(
             return Some(Err(format!("`{topic}` unsubscribed on `{}`", channel.id)));
         }
         // This opt-out arrived before its topic was published, and so kept the sender's spelling.
-        if let Some(topic) = topic.filter(|topic| is_spelt_alike(topic.as_str(), id.as_str()))
+        let name = id.as_str().rsplit_once('/').filter(|(_, kind)| is_spelt_alike(kind, channel.kind.name()));
+        let names = |topic: &str| {
+            is_spelt_alike(topic, id.as_str()) || name.is_some_and(|(name, _)| is_spelt_alike(topic, name))
+        };
+        if let Some(topic) = topic.filter(|topic| names(topic.as_str()))
             && !taxonomy.topics.contains_key(id)
             && !profile.opt_in(Some(topic), channel.kind).is_some_and(|opt_in| opt_in.reverses(opt_out))
         {

@@ -32,13 +32,27 @@ async fn an_opt_out_of_an_unknown_topic_applies_once_that_is_published() {
     let shop = RecipientFixture::start("").await;
     shop.join("ada").await;
     assert_eq!(shop.ingest([subscription("ada", "Weekly News", "unsubscribed")]).await, ["not_published"]);
+    shop.join("ben").await;
+    shop.join("cleo").await;
+    let withdrawal = event("cleo", "Consent Changed", &json!({"purpose": "Partner Ads", "status": "denied"}));
+    let grant = event("cleo", "Consent Changed", &json!({"purpose": "partner-ads", "status": "granted"}));
+    shop.ingest([subscription("ben", "Weekly News/Email", "unsubscribed"), grant, withdrawal]).await;
     let weekly = "
+{kind: Purpose, id: partner-ads, legal_basis: consent}
+---
+{kind: Journey, id: partner, category: marketing, topic: offers, purpose: partner-ads, entry: {event: partner},
+  steps: [{id: send, message: {channel: email, template: offer}}]}
+---
 {kind: Topic, id: weekly-news, default: subscribed}
 ---
 {kind: Journey, id: weekly, category: marketing, topic: weekly-news, purpose: ads, entry: {event: weekly},
   steps: [{id: send, message: {channel: email, template: offer}}]}";
     shop.operator.apply(weekly).await;
-    assert!(shop.trigger("ada", "weekly").await.is_empty());
+    for (customer, journey) in [("ada", "weekly"), ("ben", "weekly"), ("cleo", "partner")] {
+        assert!(shop.trigger(customer, journey).await.is_empty(), "{customer}");
+    }
+    shop.ingest([event("cleo", "Consent Changed", &json!({"purpose": "partner-ads", "status": "granted"}))]).await;
+    assert_eq!(shop.trigger("cleo", "partner").await.len(), 1);
     shop.ingest([subscription("ada", "weekly-news", "subscribed")]).await;
     assert_eq!(shop.trigger("ada", "weekly").await.len(), 1);
 }
