@@ -279,7 +279,12 @@ impl EventLog {
 
     /// Returns the newest event in memory that has this message id.
     pub fn newest_with_id(&self, id: &MessageId) -> Option<&Arc<StoredEvent>> {
-        self.in_memory.with_hash(EventEntry::hash(id.as_str())).filter(|known| known.message_id == *id).last()
+        self.with_id(id).last()
+    }
+
+    /// Returns the loaded events that have this message id, oldest first.
+    pub(crate) fn with_id(&self, id: &MessageId) -> impl Iterator<Item = &Arc<StoredEvent>> {
+        self.in_memory.with_hash(EventEntry::hash(id.as_str())).filter(move |known| known.message_id == *id)
     }
 
     /// Whether the log has an event with the same message id, timestamp, name and properties.

@@ -1,6 +1,7 @@
 //! An opt-out applies however its names are spelt.
 
 use baton_client::Answer;
+use baton_wire::pb::v1 as pb;
 use serde_json::json;
 
 use super::fixture::{RecipientFixture, event, subscription};
@@ -55,4 +56,20 @@ async fn an_opt_out_of_an_unknown_topic_applies_once_that_is_published() {
     assert_eq!(shop.trigger("cleo", "partner").await.len(), 1);
     shop.ingest([subscription("ada", "weekly-news", "subscribed")]).await;
     assert_eq!(shop.trigger("ada", "weekly").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reused_id_is_rejected_for_an_opt_out_but_not_for_a_retry_after_a_merge() {
+    let shop = RecipientFixture::start("").await;
+    let with_id = |id: &str, event| pb::Event { message_id: id.to_owned(), ..event };
+    shop.ingest([with_id("choice", subscription("ada", "offers", "subscribed"))]).await;
+    let opt_out = with_id("choice", subscription("ada", "offers", "unsubscribed"));
+    assert!(matches!(shop.client.ingest(vec![opt_out]).await[..], [Answer::Rejected { .. }]));
+
+    let events = [("ada", "Ordered"), ("ben", "Viewed")].map(|(id, name)| with_id("1", event(id, name, &json!({}))));
+    shop.ingest(events.clone()).await;
+    shop.operator.run("customer merge ben ada --reason same").await;
+    shop.until_merged("ben", "ada").await;
+    let answers = shop.client.ingest(events.into()).await;
+    assert!(!answers.iter().any(|answer| matches!(answer, Answer::Rejected { .. })), "{answers:?}");
 }

@@ -128,15 +128,24 @@ pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReaso
     if !is_duplicate(turn, event) {
         return Ok(());
     }
-    let other_name = warnings::first_with_id(turn, event).map(|first| first.name.clone()).filter(|name| {
-        turn.supports(DataFormat::NO_LOST_OPT_OUTS) && !is_spelt_alike(name.as_str(), event.name.as_str())
-    });
-    let Some(name) = other_name else { return Err(AbortReason::Duplicate(warnings::reused_id(turn, event))) };
+    // After a merge, two events can have the same id.
+    let is_retry = || turn.log.with_id(&event.message_id).any(|known| is_same_occurrence(known, event));
+    let other =
+        warnings::first_with_id(turn, event).filter(|_| turn.supports(DataFormat::NO_LOST_OPT_OUTS) && !is_retry());
+    let Some(StoredEvent { name, .. }) = other else {
+        return Err(AbortReason::Duplicate(warnings::reused_id(turn, event)));
+    };
     Err(AbortReason::Rejected(EventRejection {
         reason: ReasonCode::IdReused,
         field: "message_id".to_owned(),
         detail: format!("the id was already used for `{name}`: give each event its own id"),
     }))
+}
+
+/// Whether two events with the same id may be one. An opt-out is never a repetition of its opt-in.
+fn is_same_occurrence(known: &StoredEvent, event: &Event) -> bool {
+    is_spelt_alike(known.name.as_str(), event.name.as_str())
+        && (!profile::is_statement(event) || known.properties.text("status") == event.properties.text("status"))
 }
 
 /// The journey that the event is to start, if any. Refuses the event if that journey has no API entry.
