@@ -13,6 +13,7 @@ mod opt_outs;
 mod own_address;
 mod restores;
 mod services;
+mod shared_addresses;
 mod spelling;
 mod splits;
 mod subscribers;

@@ -256,7 +256,11 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
     // Since format 8, these cover a merge, an erasure, a fit, a proposal, a catalog, segments and statistics.
     for recorded in answers["commands"].as_array().into_iter().flatten() {
         let args: Vec<_> = recorded["command"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()).collect();
-        let output = ask(&args).await;
+        let mut output = ask(&args).await;
+        // The upgrade also lists the opt-outs of profiles.
+        if let Some(entries) = output.get_mut("suppressions").and_then(Value::as_array_mut) {
+            entries.retain(|entry| entry["by"] != "Consent Changed" && entry["by"] != "Subscription Changed");
+        }
         // Up to format 8, a finding could include open windows.
         let then =
             recorded["output"].to_string().replace(r#""closed_windows_only":false"#, r#""closed_windows_only":true"#);

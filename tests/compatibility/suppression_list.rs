@@ -1,8 +1,10 @@
 //! The rows of the suppression list, of format 8, and the changes that nodes send each other.
 
 use baton_model::ids::ShardId;
+use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    CanonicalAddress, ImportId, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
+    CanonicalAddress, ImportId, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionScope,
+    SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_shard_protocol::entry::RowWrite;
@@ -73,6 +75,32 @@ fn an_entry_says_since_when_it_was_active() {
     assert_eq!(written, golden("suppression-list-2.txt", &written));
     let record = rows::record(stored(&directories[1], "suppression-list-2.txt").as_ref(), ListKey(1)).unwrap().unwrap();
     assert_eq!(record.entries[0].active_since, Timestamp::from_second(1).ok());
+}
+
+#[test]
+fn the_author_of_a_withdrawal_matches_golden_bytes() {
+    let author = OptOutAuthor::new(&"ada".parse().unwrap(), StatementBasis::Unticked);
+    let scope = SuppressionScope::Purpose("ads".parse().unwrap());
+    let state = |action| {
+        let address = CanonicalAddress { kind: ChannelKind::Email, text: "ada@example.org".to_owned() };
+        let [id, by, detail] = ["1", "Consent Changed", "shop"].map(str::to_owned);
+        let statement = SuppressionStatement { address, action, at: None, id, by, detail };
+        SuppressionChange::State { key: ListKey(1), national: None, statement }
+    };
+    let changes = vec![
+        state(SuppressionAction::OptOut(scope.clone(), author)),
+        state(SuppressionAction::Attribute(scope.clone(), None, author)),
+        state(SuppressionAction::TakeBack(scope.clone(), author)),
+        SuppressionChange::MarkErased(ListKey(1)),
+    ];
+    let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let empty = stored(&directories[0], "items-1.txt");
+    let (written, _) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH).unwrap();
+    let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
+    assert_eq!(written, golden("suppression-list-5.txt", &written));
+    let record = rows::record(stored(&directories[1], "suppression-list-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();
+    assert_eq!((&record.entries[0].scope, record.entries[0].author, record.is_erased), (&scope, Some(author), true));
 }
 
 #[test]

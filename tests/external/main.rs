@@ -25,6 +25,7 @@ mod released_export;
 mod released_histories;
 mod released_in_format_9;
 mod released_nodes;
+mod released_permissions;
 mod s3_server;
 mod segment_libraries;
 mod service_unit;
@@ -131,6 +132,7 @@ const CASES: &[Case] = &[
     ("a_nats_header_in_latin1_blocks_nothing", || Box::pin(brokers::nats::a_header_that_is_not_utf8_blocks_nothing())),
     ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
     ("last_release::rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
+    ("last_release::stored_opt_outs_protect_addresses", || Box::pin(released_permissions::they_protect_recipients())),
     ("last_release::a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
     ("last_release::a_node_refuses_to_run_beside_nodes_of_format_9", || {
         Box::pin(released_in_format_9::one_upgraded_node_refuses())

@@ -62,7 +62,7 @@ impl Model {
     pub fn after(&self, operation: Operation) -> Option<Self> {
         let mut next = self.clone();
         next.apply(operation)?;
-        next.doubt_subscribers();
+        next.list_own_opt_outs();
         next.verdicts = next.judge();
         for verdict in next.verdicts.iter().filter(|it| it.kind == MessageKind::Newsletter && it.arrives.is_certain()) {
             next.newsletters.insert(verdict.mailbox, Newsletter { step: next.step, customer: verdict.customer });

@@ -9,6 +9,7 @@ pub mod erasures;
 mod expiry;
 mod explain;
 mod export;
+mod forwarded_opt_outs;
 mod histories;
 pub(crate) mod merging;
 mod overview;

@@ -23,6 +23,7 @@ use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_jobs::conversations::ConversationHealth;
 use baton_jobs::earlier_erasures::EarlierErasures;
+use baton_jobs::earlier_opt_outs::EarlierOptOuts;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_jobs::feed::FeedLeaderState;
 use baton_jobs::rebuilds::ErasureReplay;
@@ -139,6 +140,7 @@ impl NodeApi {
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(EarlierErasures { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
+            Arc::new(EarlierOptOuts { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             FanOutRunner::job(self.fan_outs(), self.internal_client()),
             Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
             Job::continuous("embeddings", &self.embeddings, EmbeddingsEndpoint::keep_checking),

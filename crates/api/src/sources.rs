@@ -4,6 +4,7 @@ pub mod activity;
 pub mod batch;
 mod dry_run;
 pub mod status;
+mod strangers;
 
 use std::sync::Arc;
 use std::time::Duration;

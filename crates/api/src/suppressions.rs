@@ -225,13 +225,15 @@ fn one_of<T: Copy>(
 }
 
 fn parse_scope(written: &str) -> Result<Option<SuppressionScope>, RequestError> {
-    Ok(Some(match (written, written.strip_prefix("topic:")) {
+    let invalid = |error| invalid_field("scope", error);
+    Ok(Some(match (written, written.split_once(':')) {
         ("", _) => return Ok(None),
         ("everything", _) => SuppressionScope::Everything,
         ("marketing", _) => SuppressionScope::Marketing,
-        (_, Some(topic)) => SuppressionScope::Topic(topic.parse().map_err(|error| invalid_field("scope", error))?),
+        (_, Some(("topic", topic))) => SuppressionScope::Topic(topic.parse().map_err(invalid)?),
+        (_, Some(("purpose", purpose))) => SuppressionScope::Purpose(purpose.parse().map_err(invalid)?),
         _ => {
-            let instead = "expected `everything`, `marketing`, or `topic:` followed by a topic id";
+            let instead = "expected `everything`, `marketing`, `topic:ID` or `purpose:ID`";
             return Err(invalid_field("scope", format!("unknown value `{}`: {instead}", one_line(written, 40))));
         }
     }))

@@ -17,7 +17,9 @@ mod lookups;
 mod migration;
 mod notices;
 mod old_tokens;
+mod opt_outs;
 mod screening;
+mod stating_customer;
 pub(crate) mod writing;
 
 use std::collections::BTreeMap;
@@ -26,6 +28,7 @@ use std::sync::atomic::AtomicBool;
 
 use baton_consensus::group::GroupHandle;
 use baton_governance::destination;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::permission::RecipientSuppressions;
 use baton_model::profile::Profile;
@@ -53,6 +56,7 @@ pub use self::group::LIST_GROUP;
 pub use self::migration::statement_from_opt_out;
 pub use self::notices::CustomerNotice;
 pub use self::screening::ScreeningRefusal;
+pub use self::stating_customer::StatingCustomer;
 pub use baton_model::suppression::{BY_ERASURE, BY_LINK, BY_PAGE};
 
 /// The capacity of each queue of writes, lookups and notices. Callers wait while it is full.
@@ -82,6 +86,7 @@ pub type LedReplicas = BTreeMap<ShardId, Arc<dyn ReplicaPort>>;
 pub struct RecipientAddresses {
     own: Option<DestinationAddress>,
     former: Vec<(DestinationAddress, Timestamp)>,
+    lacks_authors: bool,
 }
 
 /// A bounded queue of work for a background task.
@@ -158,9 +163,9 @@ impl ListHasher {
     pub fn listed(
         &self,
         records: &dyn Records,
-        RecipientAddresses { own, former }: &RecipientAddresses,
+        RecipientAddresses { own, former, lacks_authors }: &RecipientAddresses,
     ) -> Result<RecipientSuppressions, ReadRowError> {
-        let mut listed = RecipientSuppressions::default();
+        let mut listed = RecipientSuppressions { lacks_authors: *lacks_authors, ..RecipientSuppressions::default() };
         if let Some(own) = own {
             listed.own = self.records(records, own)?;
         }
@@ -174,7 +179,7 @@ impl ListHasher {
     pub fn tags(
         &self,
         records: &dyn Records,
-        RecipientAddresses { own, former }: &RecipientAddresses,
+        RecipientAddresses { own, former, .. }: &RecipientAddresses,
     ) -> Result<Vec<u32>, ReadRowError> {
         let mut keys = Vec::new();
         for destination in own.iter().chain(former.iter().map(|(destination, _)| destination)) {
@@ -262,7 +267,12 @@ impl SuppressionList {
             destination::from_former_addresses(kind, profile, self.default_country.as_deref())
         });
         former.retain(|(former, _)| own.as_ref().is_none_or(|own| own.address != former.address));
-        RecipientAddresses { own, former }
+        RecipientAddresses { own, former, lacks_authors: !self.has_authors() }
+    }
+
+    /// Returns whether the cluster's data format lists each customer's opt-outs, with their author.
+    pub fn has_authors(&self) -> bool {
+        self.system.format() >= DataFormat::LISTED_OPT_OUTS
     }
 
     /// Returns a customer's current and former addresses on a channel.

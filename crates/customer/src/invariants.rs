@@ -108,7 +108,9 @@ fn overrides<T>(opt_in: &StatedFact<T>, opt_out: &StatedFact<T>) -> bool {
     match opt_in.authority {
         StatementBasis::Step(_) if opt_in.authority == opt_out.authority => true,
         StatementBasis::Live | StatementBasis::Dated | StatementBasis::Step(_) => opt_in.at >= opt_out.at,
-        StatementBasis::Undated | StatementBasis::Visitor | StatementBasis::Imported(_) => false,
+        StatementBasis::Undated | StatementBasis::Visitor | StatementBasis::Imported(_) | StatementBasis::Unticked => {
+            false
+        }
     }
 }
 

@@ -108,8 +108,8 @@ pub enum CrossCustomerTask {
         /// Whether the merge was still in progress, so that the id may turn out to be another customer's alias.
         is_open: bool,
     },
-    /// Find the provisional customers who have one of this customer's addresses. They are not known yet,
-    /// so `other` is this customer.
+    /// List this customer's opt-outs for their addresses, and find the provisional customers who have one. Those are
+    /// not known yet, so `other` is this customer.
     LinkSubscribers {
         /// The current and the former email addresses.
         emails: Vec<String>,

@@ -22,7 +22,7 @@ use baton_model::event::{Event, EventKind, IMPORTED};
 use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
-use baton_model::profile::{ALL_TOPICS, Profile, StatedFact};
+use baton_model::profile::{ALL_TOPICS, Consent, Profile, StatedFact};
 use baton_model::reason::ReasonCode;
 use baton_model::small_map::SmallMap;
 use baton_model::tags::TagChanges;
@@ -90,6 +90,9 @@ pub(crate) fn after_event(
         if !is_backfill(event) {
             keep_order_of_arrival(profile, &mut statement);
         }
+        if matches!(&statement.value, Preference::Consent(id, Consent::Denied) if !profile.may_have_consented(id)) {
+            statement.authority = StatementBasis::Unticked;
+        }
         if let Some(consent) = consent::confirmed_with(&statement, &event.properties) {
             next.record(consent);
         }
@@ -135,7 +138,7 @@ pub(crate) fn is_backfill(event: &Event) -> bool {
 /// Replaces the customer's profile, updates the records of changed addresses, and notes which facts have changed.
 pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
     if !turn.supports(DataFormat::ORIGINS) {
-        profile.read_proofs_from_sources();
+        profile.reduce_to_format_10();
     }
     crate::merge::subscribers::observe_profile(turn, &mut profile);
     let before = &turn.state.profile;

@@ -188,6 +188,7 @@ impl RenderInputs {
             category: kind.category,
             role: kind.role.clone(),
             topic: kind.topic.clone(),
+            purpose: kind.purpose.clone(),
             profile: None,
             country_traits: Fields::new(),
             providers: self.providers,

@@ -12,13 +12,14 @@ use baton_model::event::EventWarning;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
+use baton_model::permission::ContactIntent;
 use baton_model::profile::{Device, Profile};
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::redaction::Masked;
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
-use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId, TopicId};
+use baton_model::text_id::{ChannelId, JourneyId, PurposeId, StepId, TemplateId, TopicId};
 use baton_model::tracking::Tracking;
 use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
@@ -147,6 +148,8 @@ pub struct DeliveryPermit {
     pub role: Option<String>,
     /// The topic it belongs to; the customer can unsubscribe from it.
     pub topic: Option<TopicId>,
+    /// The purpose to which the recipient of marketing must have consented.
+    pub purpose: Option<PurposeId>,
     /// The profile, if the last check of permission needs it.
     pub profile: Option<Arc<Profile>>,
     /// The traits that give the country of a national phone number.
@@ -191,6 +194,11 @@ pub struct RevealedFields {
 }
 
 impl DeliveryPermit {
+    /// Returns the properties that determine which permissions the message needs.
+    pub fn contact(&self) -> ContactIntent {
+        ContactIntent { category: self.category, purpose: self.purpose.clone(), topic: self.topic.clone() }
+    }
+
     /// Fills in the sensitive values for rendering, and returns them. Tracking is turned off, because a click records
     /// its URL.
     pub fn reveal(&mut self) -> SensitiveValues {

@@ -205,10 +205,10 @@ impl CustomerPreferences {
         change: &PreferenceChange,
         end: Instant,
     ) -> Result<TopicPreferences, PreferencesError> {
-        let is_gone =
-            self.calls.customer(&target.customer, ERASURE_CHECK_TIMEOUT).await.is_ok_and(|known| known.id.is_none());
+        let found = self.calls.customer(&target.customer, ERASURE_CHECK_TIMEOUT).await;
+        let id = found.map_or_else(|_| Some(target.customer.clone()), |known| known.id);
         // Write to the list first, so that the change applies even if the customer's shard is unavailable.
-        self.write_to_list(target.address.clone(), target, change, &[], is_gone).await?;
+        self.write_to_list(target.address.clone(), target, change, &[], id.as_ref()).await?;
         let mut rounds = 0;
         let mut salt = String::new();
         loop {
@@ -219,7 +219,7 @@ impl CustomerPreferences {
                 missing.retain(|(_, value)| *value == Subscription::Unsubscribed);
             }
             if target.address.is_none() || matches!(change, PreferenceChange::Choose(_)) {
-                self.write_to_list(self.address(target, &known), target, change, &missing, known.id.is_none()).await?;
+                self.write_to_list(self.address(target, &known), target, change, &missing, known.id.as_ref()).await?;
                 self.write_channel_choices(target, &known, &missing).await?;
             }
             if known.is_parked {

@@ -37,6 +37,8 @@ impl DataFormat {
     pub const KEPT_ADDRESSES: Self = Self(11);
     /// A permission event applies however its names are spelt, and an event that reuses the id of another is rejected.
     pub const NO_LOST_OPT_OUTS: Self = Self(11);
+    /// A customer's opt-outs are listed for their addresses, and only they or a proven holder reverse them there.
+    pub const LISTED_OPT_OUTS: Self = Self(11);
 }
 
 impl fmt::Display for DataFormat {

@@ -15,12 +15,13 @@ pub use self::email_status::{EmailState, EmailStatus};
 pub use self::statement::{Preference, PreferenceStatement, StatementBasis};
 pub use self::suppressions::RecipientSuppressions;
 use self::suppressions::{ADDRESS_BOUNCED, RECIPIENT_COMPLAINED};
+use crate::confirmation::covers_channel;
 use crate::decision::CheckRecord;
 use crate::identity::IdentityStatus;
-use crate::profile::{Consent, Profile, Subscription};
+use crate::profile::{Consent, Profile, StatedFact, Subscription};
 use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
-use crate::suppression::SuppressionCause;
+use crate::suppression::{SuppressionCause, SuppressionScope};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::is_spelt_alike;
 use crate::text_id::{CustomerId, PurposeId, TopicId};
@@ -116,6 +117,16 @@ impl ContactIntent {
         Self { category: Category::Marketing, purpose: None, topic: Some(topic) }
     }
 
+    /// Marketing that an opt-out from `subject` would stop, and that needs no other permission.
+    pub fn marketing_in(subject: &SuppressionScope) -> Self {
+        let (purpose, topic) = match subject.clone() {
+            SuppressionScope::Purpose(purpose) => (Some(purpose), None),
+            SuppressionScope::Topic(topic) => (None, Some(topic)),
+            SuppressionScope::Everything | SuppressionScope::Marketing => (None, None),
+        };
+        Self { category: Category::Marketing, purpose, topic }
+    }
+
     /// Returns whether an opt-out from all marketing applies to it.
     pub fn is_optional(&self) -> bool {
         match self.category {
@@ -127,15 +138,34 @@ impl ContactIntent {
 }
 
 impl CustomerRecipient<'_> {
-    /// Returns when the person subscribed to a topic, or else to all topics, if that can reverse an entry of the
-    /// suppression list on this type of channel. Anyone can type an address into a browser, so a visitor must have
-    /// confirmed theirs.
-    pub fn subscribed_at(self, topic: Option<&TopicId>, kind: ChannelKind) -> Option<Timestamp> {
-        let statement = self.profile.opt_in(topic, kind)?;
+    /// Returns the person's consent or subscription to `subject`, if it is about this type of channel.
+    pub fn opt_in(self, subject: &SuppressionScope, kind: ChannelKind) -> Option<StatedFact<()>> {
+        let topic = match subject {
+            SuppressionScope::Purpose(purpose) => {
+                let consent = self.profile.consents.get(purpose)?;
+                let is_granted = consent.value == Consent::Granted && covers_channel(consent.confirmed_on, kind);
+                return is_granted.then(|| consent.with_value(()));
+            }
+            SuppressionScope::Topic(topic) => Some(topic),
+            SuppressionScope::Everything | SuppressionScope::Marketing => None,
+        };
+        self.profile.opt_in(topic, kind).map(|stated| stated.with_value(()))
+    }
+
+    /// Returns when the person opted in to `subject`, if that can reverse an opt-out that has followed them from
+    /// another address. Anyone can type an address into a browser, so a visitor must have confirmed theirs.
+    pub fn opted_in_at(self, subject: &SuppressionScope, kind: ChannelKind) -> Option<Timestamp> {
+        let statement = self.opt_in(subject, kind)?;
         let owns_address = !self.id.is_visitor()
             && (kind != ChannelKind::Email || self.profile.identity != IdentityStatus::Unverified);
         let is_identified = owns_address || statement.confirmed_on.is_some();
         (is_identified && statement.authority.proves_recipient_action()).then_some(statement.at)
+    }
+
+    /// Returns whether an opt-in is known to come from the holder of the person's address on this type of channel.
+    pub fn is_proven<T>(self, opt_in: &StatedFact<T>, kind: ChannelKind) -> bool {
+        opt_in.confirmed_on == Some(kind.suppression_kind())
+            || (kind == ChannelKind::Email && self.profile.identity == IdentityStatus::Proven)
     }
 }
 

@@ -4,6 +4,7 @@
 //! (deactivates) entries. The newest statement wins, and a redelivered one changes nothing. A lifted entry is kept, so
 //! that an older opt-out that arrives late does not reactivate it.
 
+mod author;
 mod imports;
 
 use std::fmt;
@@ -11,11 +12,13 @@ use std::fmt;
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::permission::Preference;
 use crate::profile::{ALL_TOPICS, Subscription};
 use crate::redaction::Masked;
 use crate::taxonomy::ChannelKind;
-use crate::text_id::TopicId;
+use crate::text_id::{PurposeId, TopicId};
 
+pub use self::author::OptOutAuthor;
 pub use self::imports::{ImportId, ImportedEntry};
 
 /// The types of channel whose addresses can be suppressed.
@@ -40,7 +43,7 @@ pub const BY_CHANNEL_CHOICE: &str = "preference page, for one type of channel";
 /// The author of entries that are restored from an erased customer's tombstone.
 pub const BY_ERASURE: &str = "erasure";
 
-/// The source of an opt-out that a provisional customer has got from another customer.
+/// Before data format 11, the source of an opt-out that a provisional customer has got from another customer.
 pub const BY_OTHER_ID: &str = "another id with this address";
 
 /// How many recent statements per address are remembered to detect redelivery. Providers retry for hours, in which an
@@ -48,7 +51,7 @@ pub const BY_OTHER_ID: &str = "another id with this address";
 const SEEN_MAX: usize = 32;
 
 /// The most entries of an address. Beyond it the oldest lifted entry is forgotten; if there is none, all marketing is
-/// suppressed in place of one more topic.
+/// suppressed in place of one more topic or purpose.
 const ENTRIES_MAX: usize = 256;
 
 /// An address in its canonical form, on one type of channel.
@@ -91,7 +94,7 @@ pub enum SuppressionCause {
     Complaint,
     /// An operator added the entry.
     Manual,
-    /// The recipient unsubscribed. This is the only cause that a later subscription lifts.
+    /// The recipient unsubscribed, or withdrew a consent. This is the only cause that a later opt-in lifts.
     Unsubscribe,
 }
 
@@ -125,6 +128,28 @@ pub enum SuppressionScope {
     Marketing,
     /// The messages of one topic, except transactional ones.
     Topic(TopicId),
+    /// The marketing that needs consent to one purpose.
+    Purpose(PurposeId),
+}
+
+impl SuppressionScope {
+    /// Returns the scope of a topic, which may be [`ALL_TOPICS`].
+    pub fn of_topic(topic: &TopicId) -> Self {
+        if topic.as_str() == ALL_TOPICS { Self::Marketing } else { Self::Topic(topic.clone()) }
+    }
+
+    /// Returns what a consent or subscription is about.
+    pub fn of_preference(preference: &Preference) -> Self {
+        match preference {
+            Preference::Consent(purpose, _) => Self::Purpose(purpose.clone()),
+            Preference::Subscription(topic, _) => Self::of_topic(topic),
+        }
+    }
+
+    /// Returns whether it includes all marketing.
+    pub fn is_general(&self) -> bool {
+        matches!(self, Self::Everything | Self::Marketing)
+    }
 }
 
 impl fmt::Display for SuppressionScope {
@@ -133,6 +158,7 @@ impl fmt::Display for SuppressionScope {
             Self::Everything => f.write_str("everything"),
             Self::Marketing => f.write_str("marketing"),
             Self::Topic(topic) => write!(f, "topic:{topic}"),
+            Self::Purpose(purpose) => write!(f, "purpose:{purpose}"),
         }
     }
 }
@@ -162,16 +188,23 @@ pub enum SuppressionAction {
     /// Lifts the entries with these causes, in one scope or in all. With a scope, the first cause gets a lifted entry
     /// if it has none.
     Lift(Vec<SuppressionCause>, Option<SuppressionScope>),
+    /// Adds an unsubscribe that is a customer's own.
+    OptOut(SuppressionScope, OptOutAuthor),
+    /// Lifts an unsubscribe of this author. Unlike a lift, it does not outdate the opt-outs of anyone else.
+    TakeBack(SuppressionScope, OptOutAuthor),
+    /// Replaces the first author of an active unsubscribe by the second, after a merge or an upgrade.
+    Attribute(SuppressionScope, Option<OptOutAuthor>, OptOutAuthor),
 }
 
 impl SuppressionAction {
+    /// Returns whether it can deactivate an entry.
+    pub fn is_lift(&self) -> bool {
+        matches!(self, Self::Lift(..) | Self::TakeBack(..))
+    }
+
     /// Returns the action for subscribing to or unsubscribing from a topic.
     pub fn from_subscription(topic: &TopicId, value: Subscription) -> Self {
-        let scope = if topic.as_str() == ALL_TOPICS {
-            SuppressionScope::Marketing
-        } else {
-            SuppressionScope::Topic(topic.clone())
-        };
+        let scope = SuppressionScope::of_topic(topic);
         match value {
             Subscription::Subscribed => Self::Lift(vec![SuppressionCause::Unsubscribe], Some(scope)),
             Subscription::Unsubscribed => Self::Suppress(SuppressionCause::Unsubscribe, scope),
@@ -204,6 +237,9 @@ pub struct SuppressionEntry {
     pub at: Timestamp,
     /// When the entry became active, if that was before the statement.
     pub active_since: Option<Timestamp>,
+    /// The customer whose own opt-out it is, unless anyone else has asked for it too. Once it is lifted, the customer
+    /// who has taken it back.
+    pub author: Option<OptOutAuthor>,
     /// The id of the statement.
     pub id: String,
     /// Who made or reported the statement.
@@ -233,6 +269,16 @@ impl SuppressionRecord {
         let (causes, scope, is_active) = match &statement.action {
             SuppressionAction::Suppress(cause, scope) => (std::slice::from_ref(cause), Some(scope), true),
             SuppressionAction::Lift(causes, scope) => (causes.as_slice(), scope.as_ref(), false),
+            SuppressionAction::OptOut(scope, _) => (&[SuppressionCause::Unsubscribe][..], Some(scope), true),
+            SuppressionAction::TakeBack(scope, _) => (&[SuppressionCause::Unsubscribe][..], Some(scope), false),
+            SuppressionAction::Attribute(scope, before, author) => {
+                self.attribute(scope, *before, *author);
+                return false;
+            }
+        };
+        let author = match statement.action {
+            SuppressionAction::OptOut(_, author) | SuppressionAction::TakeBack(_, author) => Some(author),
+            _ => None,
         };
         let names: Vec<&str> = causes.iter().map(|cause| cause.name()).collect();
         let scope_name = scope.map(SuppressionScope::to_string).unwrap_or_default();
@@ -269,6 +315,7 @@ impl SuppressionRecord {
             is_active,
             at,
             active_since: None,
+            author,
             id: id.clone(),
             by: by.clone(),
             detail: detail.clone(),
@@ -345,7 +392,7 @@ impl SuppressionRecord {
     /// Stores an entry unless a newer one is there. Returns whether that changed what is active.
     fn put(&mut self, mut entry: SuppressionEntry) -> bool {
         let is_topic = |entry: &SuppressionEntry| matches!(entry.scope, SuppressionScope::Topic(_));
-        if entry.is_active && entry.cause == SuppressionCause::Unsubscribe && !is_topic(&entry) {
+        if entry.is_active && entry.cause == SuppressionCause::Unsubscribe && entry.scope.is_general() {
             // A general unsubscribe also overrides earlier subscriptions to single topics.
             self.entries.retain(|existing| existing.is_active || !is_topic(existing) || existing.at > entry.at);
         }
@@ -358,15 +405,18 @@ impl SuppressionRecord {
                 // Providers give times in whole seconds, so such a time counts as newer than any in the same second.
                 let is_same_second =
                     entry.at.subsec_nanosecond() == 0 && entry.at.as_second() == existing.at.as_second();
-                let is_newer = entry.at >= existing.at || is_same_second;
+                let is_newer = entry.replaces(existing, entry.at >= existing.at || is_same_second);
+                if existing.is_active && entry.is_active {
+                    entry.join_authors(existing);
+                }
                 if existing.is_active {
-                    entry.active_since = existing.active_since.or(Some(existing.at)).filter(|since| *since < entry.at);
+                    entry.active_since = Some(existing.first_at()).filter(|since| *since < entry.at);
                 } else if !entry.is_active {
                     entry.active_since = existing.active_since;
                 }
                 is_newer && std::mem::replace(existing, entry).is_active != self.entries[index].is_active
             }
-            Err(index) if self.entries.len() < ENTRIES_MAX || !is_topic(&entry) => {
+            Err(index) if self.entries.len() < ENTRIES_MAX || entry.scope.is_general() => {
                 let is_active = entry.is_active;
                 self.entries.insert(index, entry);
                 is_active

@@ -114,6 +114,11 @@ impl CustomerResolver {
         (holders.len() > 1 && is_opt_out(&draft.event)).then_some(holders)
     }
 
+    /// Returns whether the draft is an opt-out that has only addresses, which no customer has.
+    pub fn is_opt_out_of_stranger(&self, draft: &DraftEvent) -> bool {
+        is_opt_out(&draft.event) && matches!(self.resolve(draft), Err(UnresolvedCustomer::NoHolder { .. }))
+    }
+
     /// Records the addresses that `draft` sets for `customer`, unless an earlier draft has a later timestamp.
     pub fn record_addresses(&mut self, customer: &CustomerId, draft: &DraftEvent) {
         let traits = &draft.event.traits;

@@ -20,6 +20,10 @@ pub(super) async fn entries(operator: &tests::caller::TestCaller) -> Vec<String>
     entries
 }
 
+/// The entries of Ada's unsubscribe. Her number has one for each type of channel.
+const ADA_LEFT_OFFERS: [&str; 2] =
+    ["+4915112345678 unsubscribe topic:offers", "ada@example.org unsubscribe topic:offers"];
+
 fn subscription(customer: &str, topic: &str, status: &str) -> pb::Event {
     track(customer, &unique_id(), "Subscription Changed", &json!({"topic": topic, "status": status}))
 }
@@ -132,7 +136,7 @@ async fn a_subscription_overrides_an_older_unsubscribe_although_the_address_was_
     let directory = tempfile::tempdir().unwrap();
     let [resend] = &accounts;
     let mut fixture = ProviderFixture::start(1, &accounts, "").await;
-    let state = |email: &str| identify("ada", &unique_id(), &json!({"email": email}));
+    let state = |email: &str| identify("ada", &unique_id(), &json!({"email": email, "email_verified": true}));
     fixture.add_customer("ada", resend, &json!({})).await;
     for event in [subscription("ada", "offers", "subscribed"), state("ada@example.org"), state("ada@example.org")] {
         fixture.ingest(vec![event]).await;
@@ -150,7 +154,7 @@ async fn a_subscription_overrides_an_older_unsubscribe_although_the_address_was_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_lists_no_address_that_did_not_unsubscribe() {
+async fn a_restore_lists_no_opt_out_again_that_was_lifted() {
     let is_copied = |cluster: &LocalCluster| {
         let log = std::fs::read_to_string(cluster.node(1).log()).unwrap();
         log.contains("copied the opt-outs of all profiles to the suppression list").then_some(())
@@ -160,10 +164,11 @@ async fn a_restore_lists_no_address_that_did_not_unsubscribe() {
     let [resend] = &accounts;
     let fixture = ProviderFixture::start(1, &accounts, "").await;
     eventually("the list is complete", async || is_copied(&fixture.cluster)).await;
-    fixture.add_customer("ada", resend, &json!({})).await;
+    fixture.add_customer("ada", resend, &json!({"phone": null})).await;
     let link = link(&fixture, resend, "ada").await;
     fixture.ingest(vec![identify("ada", "moved", &json!({"email": "shared@example.org"}))]).await;
     assert_eq!(fixture.visit(1, &link, &["--data", "List-Unsubscribe=One-Click"]).await.status, 200);
+    fixture.operator.run("suppression lift shared@example.org --reason household").await;
     fixture.operator.run(&format!("backup {}", backups.path().display())).await;
 
     let restored = LocalCluster::start(LocalClusterConfig::new(crate::harness::baton(), 1)).await.unwrap();
@@ -183,13 +188,13 @@ async fn unsubscribe_applies_to_its_topic_until_a_newer_subscription() {
         journey("receipt", "category: transactional, topic: offers"),
     ];
     fixture.operator.apply(&format!("{{kind: Topic, id: news, default: subscribed}}\n{}", others.concat())).await;
-    for customer in ["ada", "twin"] {
-        fixture.add_customer(customer, resend, &json!({})).await;
-    }
+    fixture.add_customer("ada", resend, &json!({})).await;
+    fixture.add_customer("twin", resend, &json!({"email_verified": true, "phone": "+4915187654321"})).await;
     let link = link(&fixture, resend, "ada").await;
     let before = instant::from_pb(fixture.newest("ada").await.decide_time.unwrap()).unwrap();
     assert_eq!(fixture.visit(1, &link, &["--data", "List-Unsubscribe=One-Click"]).await.status, 200);
-    assert_eq!(entries(&fixture.operator).await, ["ada@example.org unsubscribe topic:offers"]);
+    let [number, email] = ADA_LEFT_OFFERS;
+    assert_eq!(entries(&fixture.operator).await, [number, number, email]);
     assert!(fixture.newest("ada").await.unsubscribe_time.is_some(), "it counts for the mail");
 
     let older = pb::Event { timestamp: before.to_string(), ..subscription("twin", "offers", "subscribed") };
@@ -212,7 +217,7 @@ async fn unsubscribing_from_all_covers_topics_that_are_published_later() {
     let [resend] = &accounts;
     let fixture = ProviderFixture::start(1, &accounts, "").await;
     for customer in ["ada", "twin"] {
-        fixture.add_customer(customer, resend, &json!({})).await;
+        fixture.add_customer(customer, resend, &json!({"email_verified": true})).await;
     }
     let link = link(&fixture, resend, "ada").await;
     assert_eq!(fixture.visit(1, &link, &["--data", "wish=all"]).await.status, 200);
@@ -327,6 +332,7 @@ async fn a_parked_customer_can_unsubscribe_and_complain() {
 
     assert_eq!(fixture.visit(1, &link, &["--data", "List-Unsubscribe=One-Click"]).await.status, 200);
     ProviderWebhook::report(resend, "complained", &resend.take_requests()[0]).unwrap().deliver(&fixture).await;
-    let expected = ["ada@example.org complaint everything", "ada@example.org unsubscribe topic:offers"];
+    let [number, email] = ADA_LEFT_OFFERS;
+    let expected = [number, number, "ada@example.org complaint everything", email];
     assert_eq!(entries(&fixture.operator).await, expected);
 }

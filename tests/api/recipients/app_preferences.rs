@@ -39,6 +39,9 @@ async fn an_app_shows_and_changes_what_the_customer_receives() {
     shop.ingest([traits("twin", &json!({"email": "ada@example.org"})), consent("twin", "granted")]).await;
     shop.follow(&shop.trigger("twin", "offer-email").await[0], Some("List-Unsubscribe=One-Click")).await;
     check(false).await;
+    assert_eq!(call(&shop, &key, Some(json!({"topics": {"offers": true}}))).await.status, 200);
+    check(false).await;
+    shop.ingest([traits("ada", &json!({"email_verified": true}))]).await;
     for (change, status, is_subscribed) in [
         (json!({"topics": {"offers": true}}), 200, true),
         (json!({"topics": {"offers": false, "staff": true}}), 400, false),

@@ -59,7 +59,9 @@ enum Change {
 fn permitted(route: OptOutRoute, change: Change) -> [bool; 2] {
     let is_address_banned = matches!(route, OptOutRoute::Complaint | OptOutRoute::Bounce | OptOutRoute::Stop)
         && !matches!(change, Change::Merge | Change::NewAddress | Change::ErasureAndReturn);
-    let has_opted_out = !matches!(route, OptOutRoute::None | OptOutRoute::Bounce) && change != Change::OptIn;
+    // An imported opt-out is not the customer's own, and they have not proven their address.
+    let is_reversed = change == Change::OptIn && route != OptOutRoute::ImportedList;
+    let has_opted_out = !matches!(route, OptOutRoute::None | OptOutRoute::Bounce) && !is_reversed;
     [!has_opted_out && !is_address_banned, !is_address_banned]
 }
 

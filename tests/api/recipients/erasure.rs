@@ -160,14 +160,18 @@ async fn a_customer_with_corrupt_rows_can_be_erased() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_erasure_lists_an_opt_out_for_a_removed_address_but_not_for_a_household() {
+async fn an_erasure_keeps_the_opt_out_of_a_removed_address_and_the_opt_in_of_a_household() {
     let shop = RecipientFixture::start("").await;
     for customer in ["ada", "ben"] {
         shop.join(customer).await;
         shop.ingest([consent(customer, "denied")]).await;
     }
     shop.ingest([traits("ada", &json!({"email": null})), consent("ada-again", "granted")]).await;
-    shop.ingest([traits("twin", &json!({"email": "ben@example.org"})), consent("twin", "granted")]).await;
+    shop.ingest([
+        traits("twin", &json!({"email": "ben@example.org", "email_verified": true})),
+        consent("twin", "granted"),
+    ])
+    .await;
     for customer in ["ada", "ben"] {
         shop.erase(customer).await;
     }

@@ -97,7 +97,7 @@ async fn only_a_server_claims_an_address_and_only_from_a_provisional_customer() 
     shop.until_merged(&address("verified"), "verified").await;
     assert_eq!(join_all(apart.map(|id| shop.identity(id))).await, ["unclaimed", "unclaimed", "unverified", "claimed"]);
 
-    shop.ingest([consent("sent", "denied")]).await;
+    shop.ingest([consent("sent", "granted"), consent("sent", "denied")]).await;
     let has_opted_out =
         async || shop.customer(&address("sent")).await.filter(|it| it.permissions[0].purposes.is_empty());
     eventually("an opt-out needs no claim", has_opted_out).await;
@@ -242,7 +242,7 @@ async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has
     shop.until_merged("ben@example.org", "guest-1").await;
     for account in ["ada", "ben"] {
         let address = format!("{account}@example.org");
-        shop.ingest([traits(account, &json!({"email": address})), consent(account, "denied")]).await;
+        shop.ingest([traits(account, &json!({"email": address})), subscription(account, "*", "unsubscribed")]).await;
         let has_opted_out = async || shop.customer(&address).await.filter(|it| it.permissions[0].purposes.is_empty());
         eventually("the subscriber has the opt-out", has_opted_out).await;
     }
@@ -318,18 +318,21 @@ async fn a_pending_sign_up_is_no_customer_and_a_supplement_keeps_a_confirmed_one
 #[tokio::test(flavor = "multi_thread")]
 async fn an_opt_out_by_event_applies_under_a_new_id_after_an_erasure() {
     let shop = RecipientFixture::start(FORM).await;
-    for (id, opt_out) in [("ada", consent("ada", "denied")), ("ben", subscription("ben", "offers", "unsubscribed"))] {
+    let statement = |kind: &str, id: &str, is_wanted: bool| match kind {
+        "ada" => consent(id, if is_wanted { "granted" } else { "denied" }),
+        _ => subscription(id, "offers", if is_wanted { "subscribed" } else { "unsubscribed" }),
+    };
+    for id in ["ada", "ben"] {
         let email = format!("{id}@example.org");
         let new_id = format!("shop-{id}");
         shop.join(id).await;
-        shop.ingest([opt_out]).await;
+        shop.ingest([statement(id, id, false)]).await;
         shop.erase(id).await;
         shop.ingest([traits(&new_id, &json!({"email": email}))]).await;
         shop.import_subscriber(&email, &new_id).await;
-        let earlier = pb::Event { timestamp: "2020-01-01T00:00:00Z".to_owned(), ..consent(&new_id, "granted") };
-        shop.ingest([earlier]).await;
-        assert_eq!(shop.trigger(&new_id, "offer-email").await.len(), 0, "{id}");
-        shop.ingest([consent(&new_id, "granted")]).await;
+        shop.ingest([consent(&new_id, "granted"), statement(id, &new_id, true)]).await;
+        assert_eq!(shop.trigger(&new_id, "offer-email").await.len(), 0, "{id} has not proven the address");
+        shop.ingest([traits(&new_id, &json!({"email_verified": true})), statement(id, &new_id, true)]).await;
         assert_eq!(shop.trigger(&new_id, "offer-email").await.len(), 1, "{id} has returned");
     }
 }
@@ -352,15 +355,6 @@ async fn only_the_owner_of_an_address_reverses_its_opt_out() {
 
     let earlier = pb::Event { timestamp: "2020-01-01T00:00:00Z".to_owned(), ..consent("other", "denied") };
     assert_eq!(shop.ingest([earlier]).await, ["opt_in_kept"]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_opt_out_under_the_address_of_an_account_gets_a_warning() {
-    let shop = RecipientFixture::start("").await;
-    shop.join("ada").await;
-    shop.import_subscriber("ben@example.org", "").await;
-    assert_eq!(shop.ingest([consent("ada@example.org", "denied")]).await, ["address_as_id"]);
-    assert_eq!(shop.ingest([consent("ben@example.org", "denied"), consent("ada", "denied")]).await, [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,12 +19,13 @@ impl Model {
             personal.map(|entry| {
                 let is_personal = entry.cause != Cause::Erasure && entry.holds.is_certain();
                 let is_kept = is_personal && !entry.is_reversed_by(&customer.opt_ins).is_possible();
-                OptOut { cause: Cause::Inherited, holds: Truth::certain_if(is_kept), ..entry }
+                let cause = if entry.cause == Cause::Withdrawal { entry.cause } else { Cause::Inherited };
+                OptOut { cause, holds: Truth::certain_if(is_kept), author: None, ..entry }
             })
         };
-        let mut kept = customer.opt_outs_without_opt_ins();
-        kept.extend(inherit(self.entries_at_former_addresses(id)));
+        let mut kept: Vec<_> = inherit(self.entries_at_former_addresses(id)).collect();
         self.list_for_address(id, &kept);
+        kept.extend(customer.opt_outs_without_opt_ins());
         kept.extend(inherit(self.entries_at_address(id)));
 
         let formers = customer.former.iter().map(|(mailbox, former)| (*mailbox, former.was_theirs));
@@ -71,8 +72,8 @@ impl Model {
         }
     }
 
-    /// Lists a customer's opt-outs for their address, unless another customer with that address has opted in. An entry
-    /// may have the time of its opt-out, or that of the erasure.
+    /// Lists the opt-outs of a customer's former addresses for their last one, unless another customer with that
+    /// address has opted in. An entry may have the time of its opt-out, or that of the erasure.
     fn list_for_address(&mut self, id: Id, opt_outs: &[OptOut]) {
         let Some(mailbox) = self.customer(id).address else { return };
         let others = self.holders(mailbox).into_iter().filter(|other| *other != id);
@@ -81,11 +82,12 @@ impl Model {
         let is_unlisted = self.list(mailbox).entries.iter().all(|entry| entry.cause.is_ban());
         for opt_out in opt_outs {
             let holds = opt_out.holds & Truth::certain_if(is_alone && is_unlisted);
-            let entry = OptOut { cause: Cause::Erasure, ..opt_out.holding(holds) };
-            self.add_entry(mailbox, entry.through("an erasure").through("the list"));
-        }
-        if !opt_outs.is_empty() {
-            self.add_entry(mailbox, self.new_opt_out(Cause::Erasure).holding(Truth::Maybe));
+            let cause = if opt_out.cause == Cause::Withdrawal { opt_out.cause } else { Cause::Erasure };
+            self.add_entry(
+                mailbox,
+                OptOut { cause, ..opt_out.holding(holds) }.through("an erasure").through("the list"),
+            );
+            self.add_entry(mailbox, self.new_opt_out(cause).holding(Truth::Maybe));
         }
     }
 }

@@ -62,20 +62,36 @@ impl Model {
         Some(())
     }
 
-    /// A subscription also lifts the unsubscribes at the customer's current address. One with an earlier time may, and
+    /// An opt-in also lifts opt-outs at the customer's current address. One with an earlier time may, and
     /// so may the customer's earlier ones, which they have made at another address.
     pub(super) fn opt_in(&mut self, id: Id, grants: &[Grant], proof: Proof, at: Time, holds: Truth) {
         for &grant in grants {
-            let opt_in = OptIn { grant, proof, at, holds, step: self.step };
+            let is_proven =
+                self.is_proven(id) | if matches!(proof, Proof::DoubleOptIn(_)) { Truth::Yes } else { Truth::No };
+            let opt_in = OptIn { grant, proof, author: self.primary(id), is_proven, at, holds, step: self.step };
             self.customer_mut(id).opt_ins.push(opt_in);
             if let Some(mailbox) = self.customer(id).address {
                 let holds = holds & Truth::certain_if(at == self.now());
-                let own = self.customer(id).opt_ins.iter().map(|it| OptIn { holds: Truth::Maybe, ..*it });
+                let again = |it: &OptIn| OptIn { holds: Truth::Maybe, is_proven: it.is_proven | is_proven, ..*it };
+                let own = self.customer(id).opt_ins.iter().map(again);
                 let new: Vec<_> = own.filter(|it| !self.list(mailbox).opt_ins.contains(it)).collect();
                 self.list_mut(mailbox).opt_ins.extend(new);
+                if !is_proven.is_certain() {
+                    // An entry that its author has taken back no longer keeps older opt-outs of others off the list.
+                    self.list_mut(mailbox).listed.retain(|entry| entry.author == Some(opt_in.author));
+                }
                 self.list_mut(mailbox).opt_ins.push(OptIn { holds, ..opt_in });
             }
         }
+    }
+
+    /// Whether a customer can reverse the opt-outs of others at their address. Nobody verifies a phone number, and the
+    /// opt-outs of an alias are the customer's own.
+    pub(super) fn is_proven(&self, id: Id) -> Truth {
+        if !self.uses_sms {
+            return Truth::certain_if(self.customer(id).is_address_from_event && self.primary(id).is_account());
+        }
+        if self.ids_of(id).len() == 1 { Truth::No } else { Truth::Maybe }
     }
 
     /// An imported opt-in applies only if there is no opt-out, which may include one that was reversed.
@@ -88,19 +104,22 @@ impl Model {
 
     /// An opt-out that arrives now.
     pub(super) fn new_opt_out(&self, cause: Cause) -> OptOut {
-        OptOut { cause, at: self.now(), holds: Truth::Yes, step: self.step, via: Vec::new() }
+        OptOut {
+            cause,
+            at: self.now(),
+            holds: Truth::Yes,
+            step: self.step,
+            author: None,
+            is_unticked: Truth::No,
+            via: Vec::new(),
+        }
     }
 
-    /// An opt-out under an id applies to that customer, and to the subscribers at their addresses.
+    /// An opt-out under an id.
     pub(super) fn opt_out(&mut self, id: Id, opt_out: &OptOut) {
         let now = self.now();
-        self.customer_mut(id).receive(opt_out.clone(), now);
-        let stored = self.customer(id).opt_outs.iter().find(|known| known.is_same(opt_out));
-        let is_bound = Truth::any(stored.map(|stored| self.customer(id).is_bound_by(stored)));
-        for (subscriber, is_reached) in self.subscribers_of(id) {
-            let holds = (is_reached & is_bound) | Truth::Maybe;
-            self.customer_mut(subscriber).receive(opt_out.holding(holds).through("a subscriber's address"), now);
-        }
+        let is_unticked = !self.customer(id).has_consented();
+        self.customer_mut(id).receive(OptOut { is_unticked, ..opt_out.clone() }, now);
     }
 
     /// An undated event that repeats the address does not renew its time, unless it spells the address differently.

@@ -13,6 +13,10 @@ pub(crate) struct AddressRecord {
     pub(super) recipients: Vec<(usize, Id)>,
     /// The opt-ins of customers who had the address then.
     pub(super) opt_ins: Vec<OptIn>,
+    /// The customers' own opt-outs that were certainly listed, so that a lift ends them.
+    pub(super) listed: Vec<OptOut>,
+    /// An entry without an author may have one.
+    is_author_unclear: bool,
     /// The time of the last lift or START.
     pub(super) lifted_at: Option<Time>,
     /// Whether an erased customer has had the address.
@@ -20,13 +24,68 @@ pub(crate) struct AddressRecord {
 }
 
 impl AddressRecord {
-    /// Whether the entry holds, and no subscription has lifted it.
+    /// Whether the entry holds, and no opt-in of its author or of a proven holder has lifted it.
     pub(super) fn is_active(&self, entry: &OptOut) -> Truth {
-        if entry.cause.is_ban() { entry.holds } else { entry.holds & !entry.is_reversed_by(&self.opt_ins) }
+        let lifts =
+            |opt_in: &OptIn| entry.is_reversed_by(&[*opt_in]) & (opt_in.is_proven | self.is_own(entry, opt_in.author));
+        if entry.cause.is_ban() { entry.holds } else { entry.holds & !Truth::any(self.opt_ins.iter().map(lifts)) }
+    }
+
+    /// An opt-out keeps its time, so a later lift may have ended it already.
+    fn add_own(&mut self, mut entry: OptOut) {
+        let is_it = |known: &OptOut| known.is_same(&entry) && known.author == entry.author;
+        if !entry.holds.is_possible() || self.listed.iter().any(is_it) {
+            return;
+        }
+        let is_latest = self.lifted_at < Some(entry.at) && !entry.is_reversed_by(&self.opt_ins).is_possible();
+        let known = Truth::any(self.entries.extract_if(.., |known| is_it(known)).map(|known| known.holds));
+        entry.holds = known | (entry.holds & Truth::certain_if(is_latest));
+        self.listed.extend(entry.holds.is_certain().then(|| entry.clone()));
+        self.entries.push(entry);
+    }
+
+    /// Whether only this customer has asked for the entry. Entries that take the same away may be stored as one.
+    pub(super) fn is_own(&self, entry: &OptOut, id: Id) -> Truth {
+        if entry.author != Some(id) {
+            return if self.is_author_unclear { Truth::Maybe } else { Truth::No };
+        }
+        let mut alike = self.entries.iter().filter(|it| !it.cause.is_ban() && it.grant() == entry.grant());
+        Truth::certain_if(alike.all(|it| it.author == Some(id)))
     }
 }
 
 impl Model {
+    /// Lists each customer's unsubscribes and withdrawals for their address, and for the subscribers at former ones.
+    pub(super) fn list_own_opt_outs(&mut self) {
+        for id in self.living().collect::<Vec<_>>() {
+            let customer = self.customer(id).clone();
+            let may_have_consented = customer.has_consented().is_possible()
+                || customer.was_erased()
+                || customer.opt_outs.iter().any(|it| it.cause != Cause::Unsubscribe && !it.is_unticked.is_certain());
+            for opt_out in &customer.opt_outs {
+                let in_effect = customer.is_bound_by(opt_out);
+                let holds = match opt_out.cause {
+                    Cause::Withdrawal if may_have_consented => in_effect & (!opt_out.is_unticked | Truth::Maybe),
+                    Cause::Withdrawal => Truth::No,
+                    // A subscription to one topic leaves an unsubscribe from all of them in the profile.
+                    Cause::Unsubscribe => in_effect | Truth::Maybe,
+                    _ => Truth::Maybe,
+                };
+                let cause = if opt_out.cause == Cause::Withdrawal { Cause::Withdrawal } else { Cause::Unsubscribe };
+                let entry = OptOut { cause, author: Some(id), ..opt_out.clone() }.through("the list");
+                let is_new = Truth::certain_if(opt_out.at == self.now());
+                let formers =
+                    self.former_subscribers(id).into_iter().map(|(mailbox, is_same)| (mailbox, is_same & is_new));
+                // An opt-out that arrives late also reaches the address that the person had at its time.
+                let given_up = customer.former.iter().filter(|(_, former)| opt_out.at < former.known_at);
+                let formers = formers.chain(given_up.map(|(mailbox, _)| (*mailbox, Truth::Maybe)));
+                for (mailbox, is_theirs) in formers.chain(customer.address.map(|own| (own, Truth::Yes))) {
+                    self.list_mut(mailbox).add_own(entry.holding(holds & is_theirs));
+                }
+            }
+        }
+    }
+
     pub(super) fn add_entry(&mut self, mailbox: Mailbox, entry: OptOut) {
         self.list_mut(mailbox).entries.push(entry);
     }
@@ -36,14 +95,17 @@ impl Model {
         let newsletter = self.newsletters.remove(&mailbox)?;
         let id = newsletter.customer;
         let opt_out = self.new_opt_out(cause);
-        self.add_entry(mailbox, opt_out.clone());
         if self.customers[id as usize].erased_at < Some(Time::of_step(newsletter.step + 1)) {
+            self.add_entry(mailbox, OptOut { author: Some(self.primary(id)), ..opt_out.clone() });
             self.list_mut(mailbox).recipients.push((opt_out.step, id));
             if cause == Cause::Unsubscribe {
                 self.opt_out(id, &opt_out);
             }
             return Some(());
         }
+        // A link still knows its customer, and a report does not.
+        self.add_entry(mailbox, opt_out.clone());
+        self.list_mut(mailbox).is_author_unclear = true;
         // The erasure has removed the message, and only the report of an email names its address.
         require(!self.uses_sms || cause == Cause::Unsubscribe)?;
         if cause != Cause::Bounce {
@@ -54,11 +116,7 @@ impl Model {
 
     pub(super) fn unsubscribe_by_support(&mut self, id: Id) -> Option<()> {
         require(self.customer(id).state == State::Living)?;
-        let opt_out = self.new_opt_out(Cause::Unsubscribe);
-        self.opt_out(id, &opt_out);
-        if let Some(mailbox) = self.customer(id).address {
-            self.add_entry(mailbox, opt_out);
-        }
+        self.opt_out(id, &self.new_opt_out(Cause::Unsubscribe));
         Some(())
     }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use super::customer::State;
+use super::customer::{FormerAddress, State};
 use super::statement::{Cause, OptOut};
 use super::{Model, Truth};
 use crate::operation::{Id, Mailbox};
@@ -49,13 +49,16 @@ impl Model {
         verdicts
     }
 
-    /// The entries that apply to whoever has the address. An opt-in from another address may reverse an unsubscribe.
+    /// The entries that apply to whoever has the address. The customer's opt-in reverses their own, and may reverse
+    /// those of others even if it was made at another address.
     pub(super) fn entries_at_address(&self, id: Id) -> Vec<OptOut> {
         let customer = self.customer(id);
         let Some(record) = customer.address.map(|mailbox| self.list(mailbox)) else { return Vec::new() };
         let applying = |entry: &OptOut| {
-            let is_untouched = entry.cause.is_ban() || !entry.is_reversed_by(&customer.opt_ins).is_possible();
-            entry.holding(record.is_active(entry) & Truth::certain_if(is_untouched))
+            let may_reverse = record.is_own(entry, id) | (self.is_proven(id) & Truth::Maybe);
+            let is_reversed =
+                if entry.cause.is_ban() { Truth::No } else { may_reverse & entry.is_reversed_by(&customer.opt_ins) };
+            entry.holding(record.is_active(entry) & !is_reversed)
         };
         record.entries.iter().map(applying).collect()
     }
@@ -95,38 +98,16 @@ impl Model {
         following
     }
 
-    /// The other customers who stand for one of an account's addresses, and whether its opt-outs reach them. One who
-    /// opted in after the person gave up the address is someone else.
-    pub(super) fn subscribers_of(&self, id: Id) -> Vec<(Id, Truth)> {
-        let customer = self.customer(id);
-        let reach = |mailbox: Mailbox| {
+    /// The former addresses of a customer that a subscriber has, and whether that is the same person. One who opted in
+    /// after the person gave up the address is someone else.
+    pub(super) fn former_subscribers(&self, id: Id) -> Vec<(Mailbox, Truth)> {
+        let reach = |(mailbox, former): (&Mailbox, &FormerAddress)| {
             let other = self.customer(mailbox.id());
-            let is_subscriber = other.state == State::Living && other.address == Some(mailbox);
-            if !is_subscriber || self.primary(mailbox.id()) == self.primary(id) {
-                return None;
-            }
-            if customer.address == Some(mailbox) {
-                return Some((mailbox.id(), Truth::Yes));
-            }
-            let former = customer.former.get(&mailbox)?;
+            let is_subscriber = other.state == State::Living && other.address == Some(*mailbox);
             let is_same_person = other.opt_ins.iter().all(|opt_in| opt_in.at < former.left_at);
-            Some((mailbox.id(), former.was_theirs & Truth::certain_if(is_same_person)))
+            is_subscriber.then(|| (*mailbox, former.was_theirs & Truth::certain_if(is_same_person)))
         };
-        Mailbox::ALL.into_iter().filter_map(reach).collect()
-    }
-
-    /// The manual does not say when an account's earlier opt-outs reach such a subscriber, so they may at any step.
-    pub(super) fn doubt_subscribers(&mut self) {
-        let now = self.now();
-        for id in Id::ACCOUNTS {
-            let opt_outs = self.customer(id).opt_outs.iter();
-            let again: Vec<_> = opt_outs.map(|it| self.new_opt_out(it.cause).holding(Truth::Maybe)).collect();
-            for (subscriber, _) in self.subscribers_of(id) {
-                for opt_out in &again {
-                    self.customer_mut(subscriber).receive(opt_out.clone(), now);
-                }
-            }
-        }
+        self.customer(id).former.iter().filter_map(reach).collect()
     }
 }
 

@@ -129,6 +129,8 @@ impl Model {
             for opt_out in &newer.opt_outs {
                 let holds = Truth::certain_if(opt_out.step > since && newer.is_bound_by(opt_out).is_certain());
                 let opt_out = opt_out.holding(holds & Truth::certain_if(opt_out.cause != Cause::Inherited));
+                // The consent that it withdrew may have been lost.
+                let opt_out = OptOut { is_unticked: Truth::Maybe, ..opt_out };
                 self.customer_mut(id).receive(opt_out.through("a restore"), now);
             }
         }

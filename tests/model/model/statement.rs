@@ -1,7 +1,7 @@
 //! Opt-ins and opt-outs, and the order of their times.
 
 use super::Truth;
-use crate::operation::Mailbox;
+use crate::operation::{Id, Mailbox};
 
 /// A moment in a script. No two steps have the same time, so there are no ties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +32,10 @@ pub(crate) struct OptOut {
     pub holds: Truth,
     /// The step in which it arrived.
     pub step: usize,
+    /// The customer whose own opt-out an entry of the list is.
+    pub author: Option<Id>,
+    /// Whether it refuses a consent that the customer has never given.
+    pub is_unticked: Truth,
     /// What it has been through since. This explains a verdict, and changes none.
     pub via: Vec<&'static str>,
 }
@@ -40,6 +44,9 @@ pub(crate) struct OptOut {
 pub(crate) struct OptIn {
     pub grant: Grant,
     pub proof: Proof,
+    pub author: Id,
+    /// Whether it reverses the opt-outs that others have made at the customer's address.
+    pub is_proven: Truth,
     pub at: Time,
     pub holds: Truth,
     /// The step in which it arrived.

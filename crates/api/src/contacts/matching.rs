@@ -116,7 +116,7 @@ impl ContactService {
                     "customer `{other}` has this address: merge them into the row's id first, or remove the id{advice}"
                 );
             } else if result.problem.is_empty() && !contact.matched_by_address && !request.dry_run {
-                links.push(async move { self.0.link_subscribers(&id, holders).await });
+                links.push(async move { self.0.absorb_subscribers(&id, holders).await });
             }
         }
         let (_, suppressed) = self.update_everywhere(declines, request.clone(), deadline).await?;

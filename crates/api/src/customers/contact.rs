@@ -51,23 +51,28 @@ impl CustomerService {
         audit_support(&self.system, AuditedCall::new(format!("customer {verb}"), by), &customer, &request.reason)
             .await?;
         let profile = known.sections().profile.clone();
-        self.list.write_statements(self.list_entries(&request, &profile, by)).await.map_err(ClusterError::from)?;
+        self.list
+            .write_statements(self.list_entries(&request, &customer, &profile, by))
+            .await
+            .map_err(ClusterError::from)?;
         self.events.ingest_one(&customer, event, ParkedEventPolicy::Store).await?;
         Ok(pb::UpdateContactResponse {})
     }
 
-    /// An unsubscribe also goes on the suppression list, where it applies to every customer with the same address.
+    /// Returns the entries of an unsubscribe, which name the agent and their reason.
     fn list_entries(
         &self,
         request: &pb::UpdateContactRequest,
+        customer: &CustomerId,
         profile: &Profile,
         by: &AuditActor,
     ) -> Vec<SuppressionStatement> {
         let Some(Change::Unsubscribe(topic)) = &request.change else { return Vec::new() };
         let entry = |kind: ChannelKind| {
+            let action = SuppressionAction::from_subscription(&topic.parse().ok()?, Subscription::Unsubscribed);
             Some(SuppressionStatement {
                 address: self.list.destination_of(&Channel::placeholder(kind), profile)?.address,
-                action: SuppressionAction::from_subscription(&topic.parse().ok()?, Subscription::Unsubscribed),
+                action: self.list.by_customer(action, customer),
                 at: None,
                 id: request.request_id.clone(),
                 by: by.to_string(),

@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use baton_control::suppression::StatingCustomer;
 use baton_customer::{CustomerIdentity, MergeCause, MergeStep};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::RetainedState;
 use baton_model::identity::{IdentityStatus, SubscriberMerging, VISITOR_PREFIX};
-use baton_model::profile::{FormerAddress, StatedFact};
-use baton_model::suppression::BY_OTHER_ID;
+use baton_model::profile::FormerAddress;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_rpc::audit_actor::AuditActor;
@@ -27,7 +28,7 @@ use tonic::{Code, Request};
 
 use super::CustomerService;
 use super::addresses::{AddressHolders, INTERNAL_CALL_MAX};
-use crate::events::single::opt_out_event;
+
 use crate::internal_client::CustomerContactState;
 
 /// A customer who has an address.
@@ -45,7 +46,7 @@ pub(crate) struct Holder {
     ids: Vec<String>,
     /// Whether another known id can be merged into theirs.
     has_room_for_alias: bool,
-    opt_outs: RetainedState,
+    pub(super) opt_outs: RetainedState,
 }
 
 impl Holder {
@@ -162,44 +163,62 @@ impl CustomerService {
         Ok(holders)
     }
 
-    /// Gives a customer's opt-outs to the holders who stand for one of their addresses. If the setting allows, it also
-    /// begins to merge the provisional ones whose address the customer has proven.
-    pub(crate) async fn link_subscribers(&self, id: &CustomerId, holders: &[AddressHolders]) -> Result<(), RpcError> {
-        let mut others = other_holders(id, holders);
+    /// Lists a customer's opt-outs for the addresses that they have had since `at`, and for a former one whose
+    /// subscriber is still this person. Runs on the leader of the customer's shard.
+    pub(crate) async fn list_opt_outs(
+        &self,
+        id: &CustomerId,
+        at: Timestamp,
+        holders: &[AddressHolders],
+    ) -> Result<(), RpcError> {
+        let subscribers = self.subscribers_of(id, holders).await?;
+        if !self.list.has_authors() {
+            return self.forward_opt_outs(id, subscribers).await;
+        }
+        let name = id.clone();
+        let mut customer =
+            self.customers.served_for(id)?.read(move |records| StatingCustomer::read(records, name)).await?;
+        let address = |email: LookupAddress| self.list.destination(ChannelKind::Email, email.as_str(), &Fields::new());
+        let addresses = subscribers.into_iter().filter_map(|subscriber| address(subscriber.email?));
+        customer.former_addresses = addresses.map(|destination| destination.address).collect();
+        customer.opted_out_at = Some(at);
+        Ok(self.list.follow_profile(customer).await.map_err(ClusterError::from)?)
+    }
+
+    /// Returns the holders who stand for one of a customer's addresses, and are not someone who has taken it over.
+    pub(super) async fn subscribers_of(
+        &self,
+        id: &CustomerId,
+        holders: &[AddressHolders],
+    ) -> Result<Vec<Holder>, RpcError> {
+        let others = other_holders(id, holders);
         if others.is_empty() {
+            return Ok(Vec::new());
+        }
+        let Some(customer) = self.describe(vec![id.clone()]).await?.pop() else { return Ok(Vec::new()) };
+        let mut others = self.describe(others).await?;
+        others.retain(|it| it.stands_for_address() && it.id != customer.id && !customer.was_succeeded_by(it));
+        Ok(others)
+    }
+
+    /// If the setting allows, begins to merge the provisional holders whose address the customer has proven.
+    pub(crate) async fn absorb_subscribers(&self, id: &CustomerId, holders: &[AddressHolders]) -> Result<(), RpcError> {
+        let settings = self.system.topology().merge.clone();
+        let mut others = other_holders(id, holders);
+        others.retain(|other| other.may_be_provisional() && !settings.is_blocked(other));
+        if others.is_empty() || settings.subscribers != SubscriberMerging::On {
             return Ok(());
         }
         let Some(customer) = self.describe(vec![id.clone()]).await?.pop() else { return Ok(()) };
-        if customer.opt_outs.statements("").next().is_none() {
-            others.retain(CustomerId::may_be_provisional);
-        }
-        let settings = self.system.topology().merge.clone();
-        for other in self.describe(others).await? {
-            self.pass_on_opt_outs(&customer, &other).await?;
-            let is_allowed = settings.subscribers == SubscriberMerging::On
-                && customer.has_room_for_alias
-                && !settings.is_blocked(&customer.id)
-                && !settings.is_blocked(&other.id);
-            if is_allowed && customer.may_absorb(&other) {
-                let by = AuditActor::component("merge_subscribers").owner()?;
-                let cause =
-                    MergeCause::Operator { by, reason: "this id has proven the subscriber's address".to_owned() };
-                self.call(&customer.id, &MergeCall::Step(MergeStep::Claim { secondary: other.id, cause })).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Each opt-out keeps its time, so a customer who has subscribed since then stays subscribed.
-    pub(super) async fn pass_on_opt_outs(&self, from: &Holder, to: &Holder) -> Result<(), RpcError> {
-        if !to.stands_for_address() || from.id == to.id || from.was_succeeded_by(to) {
+        if !customer.has_room_for_alias || settings.is_blocked(&customer.id) {
             return Ok(());
         }
-        let events = from.opt_outs.statements("").map(|opt_out| {
-            let source = format!("{BY_OTHER_ID}, {}", opt_out.at);
-            IngestEvent { customer: to.id.clone(), event: opt_out_event(&StatedFact { source, ..opt_out }) }
-        });
-        self.ingest_anywhere(events.collect()).await
+        for other in self.describe(others).await?.into_iter().filter(|other| customer.may_absorb(other)) {
+            let by = AuditActor::component("merge_subscribers").owner()?;
+            let cause = MergeCause::Operator { by, reason: "this id has proven the subscriber's address".to_owned() };
+            self.call(&customer.id, &MergeCall::Step(MergeStep::Claim { secondary: other.id, cause })).await?;
+        }
+        Ok(())
     }
 
     /// Ingests events for customers of any shard, and fails if one must be repeated.

@@ -3,7 +3,7 @@
 
 use baton_customer::{is_statement, opt_outs_in};
 use baton_model::erasure::{RetainedOptOut, RetainedState};
-use baton_model::profile::ALL_TOPICS;
+
 use baton_model::reason::ReasonCode;
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
@@ -63,14 +63,9 @@ impl LocalEvents {
         let id = self.list.hasher().map_err(ClusterError::from)?.erasure_id(customer);
         let tombstone = served.read(move |records| erasures::tombstone(records, id)).await?;
         let Some(tombstone) = tombstone.filter(|tombstone| tombstone.allowed.is_none()) else { return Ok(()) };
-        // The list knows no purposes, and an erased customer has no other consent.
+        // An erased customer has no other consent.
         let denied = stated.denied.into_values().map(|at| (SuppressionScope::Marketing, at));
-        let unsubscribed = stated.unsubscribed.into_iter().map(|(topic, at)| {
-            (
-                if topic.as_str() == ALL_TOPICS { SuppressionScope::Marketing } else { SuppressionScope::Topic(topic) },
-                at,
-            )
-        });
+        let unsubscribed = stated.unsubscribed.into_iter().map(|(topic, at)| (SuppressionScope::of_topic(&topic), at));
         let opt_out = |(scope, at)| RetainedOptOut { cause: SuppressionCause::Unsubscribe, scope, at };
         let opt_outs: Vec<_> = denied.chain(unsubscribed).map(opt_out).collect();
         Ok(self.list.add_after_erasure(tombstone, &opt_outs).await.map_err(ClusterError::from)?)

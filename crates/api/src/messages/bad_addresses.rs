@@ -11,7 +11,8 @@ use baton_model::permission::Preference;
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::suppression::{
-    BY_CHANNEL_CHOICE, CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
+    BY_CHANNEL_CHOICE, CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope,
+    SuppressionStatement,
 };
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, TopicId};
@@ -92,7 +93,7 @@ impl MessageService {
         if report.is_suspected_bounce() {
             let record = self.list.record(address.clone()).await.map_err(unavailable)?;
             let first = record.entry(cause, &scope).filter(|entry| entry.is_active);
-            let first_at = first.map(|entry| entry.active_since.unwrap_or(entry.at));
+            let first_at = first.map(SuppressionEntry::first_at);
             if first_at
                 .zip(send.counted_at())
                 .is_some_and(|(first, sent)| sent.duration_since(first) >= SECOND_BOUNCE_AFTER)
@@ -100,9 +101,13 @@ impl MessageService {
                 scope = SuppressionScope::Everything;
             }
         }
+        let mut action = SuppressionAction::Suppress(cause, scope.clone());
+        if send.kind.is_to_customer() {
+            action = self.list.by_customer(action, &report.customer);
+        }
         let statement = SuppressionStatement {
             address,
-            action: SuppressionAction::Suppress(cause, scope.clone()),
+            action,
             at: report.at,
             id: format!("message {}", send.id),
             by: "report".to_owned(),

@@ -7,7 +7,6 @@ use baton_customer::replay::{ReplayedPermit, replay_permit};
 use baton_customer::{Customer, DeliveryPermit, HttpCall, RenderInputs, was_attempted};
 use baton_journey::definitions::Definitions;
 use baton_model::ids::SendId;
-use baton_model::permission::ContactIntent;
 use baton_model::send::SendState;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -145,7 +144,7 @@ impl MessageService {
                 .extend(items.map_err(|error| QueryError::Invalid { field: FIELD, message: error.to_string() })?);
         }
         let sender = self.providers.sender(&permitted.channel, &permitted.providers);
-        let contact = ContactIntent { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
+        let contact = permitted.contact();
         let mut message = if let Some(HttpCall { method, url, headers, body }) = permitted.call {
             RenderedMessage::Request(ServiceRequest { method, url, headers, body })
         } else {

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_control::suppression::SuppressionError;
 use baton_model::address::LookupAddress;
 use baton_model::event::EventWarning;
 use baton_model::printable::one_line;
@@ -12,6 +13,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::source::{
     PartitionWatermark, ResolvedCustomers, SkippedItem, SkippedItemKind, SourceCounts, SourcePayload,
 };
+use baton_model::suppression::SuppressionStatement;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::events::{EventOutcome, IngestEvent};
@@ -22,6 +24,7 @@ use jiff::Timestamp;
 use ring::rand::{SystemRandom, generate};
 use tokio::time::{Instant, sleep};
 
+use super::strangers;
 use crate::customers::CustomerService;
 use crate::events::warnings::EventWarnings;
 use crate::internal_client::{InternalCallError, InternalClient};
@@ -48,6 +51,8 @@ pub struct SourceBatch {
     /// The events that have no final result yet.
     pub(crate) events: Vec<ResolvedEvent>,
     pub(crate) skipped: Vec<(usize, UnmappedItem)>,
+    /// The entries of the suppression list for each opt-out whose addresses no customer has.
+    pub(crate) listed: Vec<Vec<SuppressionStatement>>,
     /// The payloads that name an erased customer. No excerpt of them is kept.
     erased: BTreeSet<usize>,
     /// Why the last payload cannot be read at all, if it cannot.
@@ -67,10 +72,16 @@ pub(crate) struct ResolvedEvent {
     pub(crate) event: IngestEvent,
 }
 
-/// The customers of a batch cannot be looked up right now.
+/// The customers of a batch cannot be resolved right now.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("customer lookup failed ({0})")]
-pub struct LookupFailed(InternalCallError);
+pub enum LookupFailed {
+    /// A shard did not answer.
+    #[error("customer lookup failed ({0})")]
+    Customers(InternalCallError),
+    /// The opt-outs without a customer could not be stored.
+    #[error(transparent)]
+    List(#[from] SuppressionError),
+}
 
 /// Some events of a batch have no final result, and must be sent again.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -89,6 +100,7 @@ impl SourceBatch {
             drafts: Vec::new(),
             events: Vec::new(),
             skipped: Vec::new(),
+            listed: Vec::new(),
             erased: BTreeSet::new(),
             unreadable: None,
             bytes: 0,
@@ -126,13 +138,16 @@ impl SourceBatch {
     }
 
     /// Resolves the customer of each draft. Customers in `resolved` are not looked up again, and new results are added
-    /// to it.
+    /// to it. Opt-outs that have no customer are written to the suppression list.
     pub async fn resolve_customers(
         &mut self,
         calls: &InternalClient,
         resolved: &mut ResolvedCustomers,
     ) -> Result<(), LookupFailed> {
-        self.resolve_customers_with(&calls.customers, resolved).await
+        self.resolve_customers_with(&calls.customers, resolved).await?;
+        calls.customers.list.write_for_strangers(self.listed.concat()).await?;
+        self.durable += self.listed.len() as u64;
+        Ok(())
     }
 
     pub(super) async fn resolve_customers_with(
@@ -158,6 +173,13 @@ impl SourceBatch {
                     self.add(payload, holder.clone(), copy);
                 }
                 continue;
+            }
+            if !resolved.contains_key(&key) && customers.is_opt_out_of_stranger(&draft) {
+                let statements = strangers::statements(&finder.list, &self.source, &draft);
+                if !statements.is_empty() {
+                    self.listed.push(statements);
+                    continue;
+                }
             }
             let whose = match resolved.get(&key) {
                 Some(Some(customer)) => Ok(customer.clone()),
@@ -291,7 +313,7 @@ async fn look_up(finder: &CustomerService, addresses: Vec<LookupAddress>) -> Res
             Ok(holders) => {
                 return Ok(addresses.into_iter().zip(holders.into_iter().map(|holders| holders.0)).collect());
             }
-            Err(error) if began.elapsed() >= LOOK_UP_MAX => return Err(LookupFailed(error)),
+            Err(error) if began.elapsed() >= LOOK_UP_MAX => return Err(LookupFailed::Customers(error)),
             Err(_) => sleep(LOOK_UP_EVERY).await,
         }
     }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use baton_control::definitions::source_ids;
+use baton_control::suppression::audit::describe;
 use baton_journey::definitions::Definitions;
 use baton_journey::suggestions::one_of;
 use baton_model::event::Event;
@@ -68,10 +69,18 @@ impl SourceService {
             reason,
             ..pb::Leftover::default()
         };
+        let listed = batch.listed.iter().filter_map(|statements| statements.first()).map(|statement| pb::Leftover {
+            reason: format!(
+                "no customer has `{}`, so the address would be {}",
+                statement.address.text,
+                describe(&statement.action)
+            ),
+            ..pb::Leftover::default()
+        });
         Ok(pb::TrySourceResponse {
             source: id.to_string(),
             events: batch.events.into_iter().map(event).collect(),
-            leftovers: batch.skipped.into_iter().map(leftover).collect(),
+            leftovers: batch.skipped.into_iter().map(leftover).chain(listed).collect(),
         })
     }
 

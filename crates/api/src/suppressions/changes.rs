@@ -66,6 +66,7 @@ impl SuppressionService {
     /// Lifts entries, and returns whether any was active.
     pub(super) async fn lift_entries(&self, request: LiftRequest) -> Result<bool, ClusterError> {
         let LiftRequest { address, cause, scope, customer, id, by, reason } = request;
+        self.check_scope(scope.as_ref())?;
         self.list.catch_up().await?;
         let destinations = self.destinations(&address);
         let id = id.unwrap_or_else(new_statement_id);
@@ -108,6 +109,7 @@ impl SuppressionService {
         by: &AuditActor,
     ) -> Result<Vec<SuppressionStatement>, String> {
         let NewSuppression { address: written, cause, scope, at, id, detail } = entry;
+        self.check_scope(Some(&scope)).map_err(|error| error.to_string())?;
         let is_valid = |DestinationAddress { address, .. }: &DestinationAddress| match address.kind {
             ChannelKind::Email => {
                 let is_part = |part: &str| !matches!(part, "" | "*") && !part.contains([' ', ',', ';', ':', '@']);
@@ -132,6 +134,13 @@ impl SuppressionService {
             detail: detail.clone(),
         };
         Ok(destinations.into_iter().map(statement).collect())
+    }
+
+    fn check_scope(&self, scope: Option<&SuppressionScope>) -> Result<(), ClusterError> {
+        if matches!(scope, Some(SuppressionScope::Purpose(_))) && !self.list.has_authors() {
+            return Err(ClusterError::refused("the scope of a purpose needs data format 11: finish the upgrade first"));
+        }
+        Ok(())
     }
 
     async fn audit_changes(&self, statements: &[SuppressionStatement]) -> Result<Vec<AuditChange>, ClusterError> {
@@ -169,9 +178,7 @@ fn check_narrow_lift(
         return Ok(());
     };
     let mut active = records.iter().flat_map(|record| &record.entries).filter(|entry| entry.is_active);
-    let wider = active.find(|entry| {
-        entry.cause == SuppressionCause::Unsubscribe && !matches!(entry.scope, SuppressionScope::Topic(_))
-    });
+    let wider = active.find(|entry| entry.cause == SuppressionCause::Unsubscribe && entry.scope.is_general());
     wider.map_or(Ok(()), |entry| {
         let reason = format!(
             "the address has also unsubscribed from {scope}, which includes `{topic}`: lift the scope `{scope}` \

@@ -5,7 +5,7 @@
 //! longer shows it.
 
 use baton_model::audit::AuditRecord;
-use baton_model::suppression::{CanonicalAddress, SuppressionAction, SuppressionStatement};
+use baton_model::suppression::{CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionStatement};
 use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 
@@ -34,8 +34,7 @@ impl SuppressionList {
         statements: &[SuppressionStatement],
         by: Option<&AuditActor>,
     ) -> Result<(), SuppressionError> {
-        let lifts: Vec<_> =
-            statements.iter().filter(|statement| matches!(statement.action, SuppressionAction::Lift(..))).collect();
+        let lifts: Vec<_> = statements.iter().filter(|statement| statement.action.is_lift()).collect();
         if !lifts.is_empty() {
             self.catch_up().await?;
         }
@@ -87,6 +86,12 @@ fn find_reference(text: &str) -> Option<(&str, ListKey)> {
 pub fn describe(action: &SuppressionAction) -> String {
     match action {
         SuppressionAction::Suppress(cause, scope) => format!("suppressed for {scope} ({})", cause.name()),
+        SuppressionAction::OptOut(scope, _) | SuppressionAction::Attribute(scope, ..) => {
+            describe(&SuppressionAction::Suppress(SuppressionCause::Unsubscribe, scope.clone()))
+        }
+        SuppressionAction::TakeBack(scope, _) => {
+            describe(&SuppressionAction::Lift(vec![SuppressionCause::Unsubscribe], Some(scope.clone())))
+        }
         SuppressionAction::Lift(causes, scope) => {
             let cause = if let [only] = causes[..] { only.name() } else { "every cause" };
             format!(

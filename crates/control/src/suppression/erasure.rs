@@ -134,6 +134,23 @@ impl SuppressionList {
         self.erase(vec![tombstone], keys).await
     }
 
+    /// Like [`Self::write_statements`] for addresses that no customer has stated. One that was erased stays unreadable.
+    pub async fn write_for_strangers(&self, statements: Vec<SuppressionStatement>) -> Result<(), SuppressionError> {
+        if statements.is_empty() {
+            return Ok(());
+        }
+        self.catch_up().await?;
+        let changes = self.read(move |records, hasher| {
+            let change = |statement: SuppressionStatement| {
+                let record = rows::record(records, hasher.address(statement.address.kind, &statement.address.text))?;
+                let change = hasher.change(statement);
+                Ok(if record.is_some_and(|record| record.is_erased) { conceal(change) } else { change })
+            };
+            statements.into_iter().map(change).collect()
+        });
+        self.write(changes.await?).await.map(drop)
+    }
+
     /// Like [`Self::write_statements`] for an erased recipient: the address reaches neither the rows nor the Raft log.
     pub async fn write_concealed_statements(
         &self,

@@ -1,31 +1,33 @@
-//! Updates the suppression list from events: a subscription lifts an older unsubscribe, and a push token moves to the
-//! customer who registers it.
+//! Updates the suppression list from events: an opt-out is listed for the customer's addresses, an opt-in lifts an
+//! older opt-out, and a push token moves to the customer who registers it.
 //!
 //! The list is updated after the event is applied and before it is acknowledged. If the update fails, the sender
 //! retries. The customer then ignores the event as a duplicate, but the update is attempted again.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::address::AddressHash;
-use baton_model::confirmation::covers_channel;
+
 use baton_model::event::{Event, EventWarning};
 use baton_model::identity::is_from_visitor;
-use baton_model::permission::CustomerRecipient;
-use baton_model::permission::RecipientSuppressions;
-use baton_model::permission::{ContactIntent, ContactTarget, Preference, may_contact};
-use baton_model::profile::{Profile, StatedFact, Subscription};
-use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionStatement};
-use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
-use baton_model::text_id::{CustomerId, TopicId};
+use baton_model::permission::{ContactIntent, ContactTarget, PreferenceStatement, RecipientSuppressions, may_contact};
+use baton_model::profile::StatedFact;
+use baton_model::suppression::{
+    OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope, SuppressionStatement,
+};
+use baton_model::taxonomy::{Channel, Taxonomy};
+use baton_model::text_id::CustomerId;
 use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_ports::replica::{ReplicaPort, read_rows};
 use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::suppression_list::{self as rows, SuppressionChange, SuppressionEffect, TokenOwner};
-use baton_storage::records::{ReadRowError, profile_of};
+use baton_storage::records::{ReadRowError, backlog};
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use super::{SuppressionError, SuppressionList};
+use super::stating_customer::{SHARED_KINDS, statement};
+use super::{StatingCustomer, SuppressionError, SuppressionList};
 
 /// An event that may change the list.
 #[derive(Clone)]
@@ -36,38 +38,73 @@ pub struct RelevantEvent {
     subject: EventSubject,
 }
 
-/// What an event registers or subscribes to.
+/// What an event registers or states.
 #[derive(Clone)]
 enum EventSubject {
     /// A push token, with the event's own timestamp if it has one.
     Token(String, Option<Timestamp>),
-    Subscription(TopicId),
+    Statement(PreferenceStatement),
 }
 
-/// A subscription event, with the customer's profile after it was applied.
+/// An event that grants a consent or subscribes, with its customer after it was applied.
 struct OptIn {
     index: usize,
-    customer: CustomerId,
-    profile: Profile,
-    topic: TopicId,
+    customer: StatingCustomer,
+    stated: PreferenceStatement,
 }
 
 impl OptIn {
-    /// Returns whether the list permits messages on the topic, disregarding the profile.
+    fn subject(&self) -> SuppressionScope {
+        SuppressionScope::of_preference(&self.stated.value)
+    }
+
+    /// Returns whether the list permits the messages that the event is about, disregarding the profile.
     fn is_permitted(&self, channel: &Channel, listed: &RecipientSuppressions) -> bool {
         let recipient = ContactTarget { channel, person: None, suppressions: listed };
-        may_contact(&ContactIntent::marketing_for(self.topic.clone()), recipient, &Taxonomy::default(), &mut Vec::new())
+        may_contact(&ContactIntent::marketing_in(&self.subject()), recipient, &Taxonomy::default(), &mut Vec::new())
             .is_ok()
+    }
+
+    /// Removes the entries that `effective`, the customer's opt-in, reverses. Returns the action that lifts them.
+    fn reverse(
+        &self,
+        effective: &StatedFact<()>,
+        channel: &Channel,
+        listed: &mut RecipientSuppressions,
+    ) -> SuppressionAction {
+        let person = self.customer.recipient();
+        let subject = self.subject();
+        let is_identified = person.opted_in_at(&subject, channel.kind).is_some();
+        let is_holder = is_identified && listed.speaks_for_address(person, effective, channel.kind);
+        let is_own = |entry: &SuppressionEntry| self.customer.takes_back(entry, &subject, channel.kind);
+        let own = listed.own.iter().flat_map(|record| &record.entries).filter(|entry| is_own(entry));
+        let author = own.max_by_key(|entry| entry.scope == subject).and_then(|entry| entry.author);
+        for (records, reverses_others) in [(&mut listed.own, is_holder), (&mut listed.former, is_identified)] {
+            let is_reversed = |entry: &SuppressionEntry| {
+                is_own(entry) || (reverses_others && effective.reverses(&StatedFact::new((), entry.at, "")))
+            };
+            for record in records {
+                record.entries.retain(|entry| !is_reversed(entry));
+            }
+        }
+        if is_holder || listed.lacks_authors {
+            return SuppressionAction::Lift(vec![SuppressionCause::Unsubscribe], Some(subject));
+        }
+        SuppressionAction::TakeBack(
+            subject,
+            author.unwrap_or_else(|| OptOutAuthor::new(person.id, effective.authority)),
+        )
     }
 }
 
 impl SuppressionList {
     /// Selects the events to pass to [`Self::follow_up`]. Most requests have none.
     pub fn relevant_events(&self, events: &[IngestEvent]) -> Vec<RelevantEvent> {
+        let now = self.clock.now();
         let subject = |event: &Event| {
             let token =
                 baton_customer::registered_device(event).map(|token| EventSubject::Token(token, event.timestamp));
-            token.into_iter().chain(subscribed_topic(event).map(EventSubject::Subscription))
+            token.into_iter().chain(statement_in(event, now).map(EventSubject::Statement))
         };
         let relevant = events.iter().enumerate().flat_map(|(index, IngestEvent { customer, event })| {
             subject(event).map(move |subject| RelevantEvent { index, customer: customer.clone(), subject })
@@ -160,78 +197,83 @@ impl SuppressionList {
             return Ok(());
         }
         // Use the profile, which has the effective timestamps and reflects any later event that overrides this one.
-        let profiles = read_rows(Arc::clone(shard), move |records| {
-            pending
-                .into_iter()
-                .map(|event| Ok((profile_of(records, &event.customer)?, event)))
-                .collect::<Result<Vec<_>, ReadRowError>>()
+        let customers = read_rows(Arc::clone(shard), move |records| {
+            let with_customer = |event: RelevantEvent| {
+                let is_parked = !backlog(records, &event.customer)?.is_empty();
+                Ok((StatingCustomer::read(records, event.customer.clone())?, is_parked, event))
+            };
+            pending.into_iter().map(with_customer).collect::<Result<Vec<_>, ReadRowError>>()
         });
         let mut claims = Vec::new();
         let mut opt_ins = Vec::new();
+        let mut opted_out = BTreeMap::new();
         let now = self.clock.now();
-        for (profile, RelevantEvent { index, customer, subject }) in
-            profiles.await.map_err(SuppressionError::new)?.map_err(SuppressionError::new)?
+        for (known, is_parked, RelevantEvent { index, customer, subject }) in
+            customers.await.map_err(SuppressionError::new)?.map_err(SuppressionError::new)?
         {
             match subject {
                 EventSubject::Token(token, stated_at) => {
                     // The profile lacks the device if the customer is parked (suspended after failures), because their
                     // events are stored but not applied. The event's time is used then.
+                    let profile = &known.profile;
                     let is_stored = !matches!(results[index], EventOutcome::Duplicate(_))
                         && profile.barred.iter().all(|barred| barred.address != AddressHash::new(&token));
                     let event_time = is_stored.then(|| stated_at.unwrap_or(now).min(now));
                     let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(event_time);
                     claims.extend(at.map(|at| (token, TokenOwner { customer, at })));
                 }
-                EventSubject::Subscription(topic) => opt_ins.push(OptIn { index, customer, profile, topic }),
+                EventSubject::Statement(stated) if stated.value.is_opt_out() => {
+                    let known = opted_out.entry(customer).or_insert(known);
+                    known.opted_out_at = Some(known.opted_out_at.map_or(stated.at, |earlier| earlier.min(stated.at)));
+                    if is_parked && matches!(results[index], EventOutcome::Accepted(_)) {
+                        known.profile.record(stated);
+                    }
+                }
+                EventSubject::Statement(stated) => {
+                    // A consent that arrives after its refusal makes that a withdrawal.
+                    if known.profile.has_opted_out(&stated.value) {
+                        opted_out.entry(customer).or_insert_with(|| known.clone());
+                    }
+                    opt_ins.push(OptIn { index, customer: known, stated });
+                }
             }
         }
         self.claim_tokens(claims).await?;
+        self.list_opt_outs(opted_out.into_values().collect()).await?;
         self.resubscribe(&opt_ins, results).await
     }
 
-    /// Lifts the unsubscribes that subscriptions reverse, and warns about those that stay. Subscribing puts no address
-    /// on the list.
+    /// Lifts the opt-outs that opt-ins reverse, and warns about those that stay. Opting in puts no address on the list.
     async fn resubscribe(&self, opt_ins: &[OptIn], results: &mut [EventOutcome]) -> Result<(), SuppressionError> {
-        let channels = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].map(Channel::placeholder);
+        let channels = SHARED_KINDS.map(Channel::placeholder);
         let mut pairs = Vec::new();
         for opt_in in opt_ins {
-            pairs.extend(
-                channels
-                    .iter()
-                    .filter(|channel| channel.address(&opt_in.profile).is_some())
-                    .map(|channel| (opt_in, channel)),
-            );
+            let usable = channels.iter().filter(|channel| channel.address(&opt_in.customer.profile).is_some());
+            pairs.extend(usable.map(|channel| (opt_in, channel)));
         }
-        let addresses = pairs.iter().map(|(opt_in, channel)| self.addresses_of(channel, &opt_in.profile)).collect();
-        let all = self.listed(addresses).await?;
+        let addresses = pairs.iter().map(|(opt_in, channel)| self.addresses_of(channel, &opt_in.customer.profile));
+        let all = self.listed(addresses.collect()).await?;
         let mut lifts = Vec::new();
         for ((opt_in, channel), mut listed) in pairs.into_iter().zip(all) {
-            let stated = opt_in.profile.subscription(Some(&opt_in.topic)).filter(|stated| {
-                stated.value == Subscription::Subscribed && covers_channel(stated.confirmed_on, channel.kind)
-            });
-            let Some(stated) = stated else { continue };
+            let subject = opt_in.subject();
+            let Some(effective) = opt_in.customer.recipient().opt_in(&subject, channel.kind) else { continue };
             for record in &mut listed.own {
                 record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe);
+            }
+            if matches!(subject, SuppressionScope::Purpose(_)) {
+                for record in listed.own.iter_mut().chain(&mut listed.former) {
+                    record.entries.retain(|entry| matches!(entry.scope, SuppressionScope::Purpose(_)));
+                }
             }
             if opt_in.is_permitted(channel, &listed) {
                 continue;
             }
-            let person = CustomerRecipient { id: &opt_in.customer, profile: &opt_in.profile };
-            let is_newer =
-                |entry: &SuppressionEntry| stated.reverses(&StatedFact::new(Subscription::Unsubscribed, entry.at, ""));
-            if person.subscribed_at(Some(&opt_in.topic), channel.kind).is_some() {
-                for record in listed.own.iter_mut().chain(&mut listed.former) {
-                    record.entries.retain(|entry| !is_newer(entry));
-                }
-            }
+            let action = opt_in.reverse(&effective, channel, &mut listed);
             if opt_in.is_permitted(channel, &listed) {
-                lifts.extend(self.destination_of(channel, &opt_in.profile).map(|destination| SuppressionStatement {
-                    address: destination.address,
-                    action: SuppressionAction::from_subscription(&opt_in.topic, stated.value),
-                    at: Some(stated.at),
-                    id: format!("subscribed {}", stated.at),
-                    by: "Subscription Changed".to_owned(),
-                    detail: baton_model::printable::one_line(&stated.source, 200),
+                let destination = self.destination_of(channel, &opt_in.customer.profile);
+                lifts.extend(destination.map(|destination| SuppressionStatement {
+                    at: Some(effective.at),
+                    ..statement(&destination.address, action, &opt_in.stated)
                 }));
             } else if let EventOutcome::Accepted(accepted) = &mut results[opt_in.index]
                 && !accepted.warnings.contains(&EventWarning::opt_out_kept())
@@ -244,9 +286,8 @@ impl SuppressionList {
     }
 }
 
-fn subscribed_topic(event: &Event) -> Option<TopicId> {
-    match baton_customer::statement_of(event, Timestamp::MIN).ok()??.value {
-        Preference::Subscription(topic, Subscription::Subscribed) if !is_from_visitor(&event.context) => Some(topic),
-        _ => None,
-    }
+/// Returns what an event states if it arrives `now`. An opt-in from a merged visitor's browser lifts nothing.
+fn statement_in(event: &Event, now: Timestamp) -> Option<PreferenceStatement> {
+    let stated = baton_customer::statement_of(event, event.timestamp.unwrap_or(now).min(now)).ok()??;
+    (stated.value.is_opt_out() || !is_from_visitor(&event.context)).then_some(stated)
 }

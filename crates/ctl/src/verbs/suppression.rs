@@ -78,8 +78,8 @@ pub struct SuppressionAddArgs {
     /// Cause of the suppression; a later subscription lifts only `unsubscribe`
     #[arg(long, value_parser = CAUSES, default_value = "manual")]
     cause: String,
-    /// Messages to stop: `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe, otherwise
-    /// everything]
+    /// Messages to stop: `everything`, `marketing`, `topic:ID` or `purpose:ID` [default: marketing for an unsubscribe,
+    /// otherwise everything]
     #[arg(long)]
     scope: Option<String>,
     /// Reason, stored with the entry and in the audit log
@@ -96,7 +96,7 @@ pub struct SuppressionLiftArgs {
     address: String,
     #[command(flatten)]
     filter: EntryFilter,
-    /// Only entries with this scope: `everything`, `marketing` or `topic:ID`
+    /// Only entries with this scope: `everything`, `marketing`, `topic:ID` or `purpose:ID`
     #[arg(long)]
     scope: Option<String>,
     /// ID of the customer who has the address; required only with `--type chat`

@@ -386,6 +386,7 @@ fn build_permit(
         category: kind.category,
         role: kind.role.clone(),
         topic,
+        purpose: kind.purpose.clone(),
         country_traits: if is_to_customer { recipient.country_traits() } else { Fields::new() },
         profile: (kind.category != Category::Transactional && is_to_customer).then(|| Arc::clone(&turn.state.profile)),
         providers: contents.providers,

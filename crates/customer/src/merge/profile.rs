@@ -10,6 +10,7 @@ use std::sync::Arc;
 use baton_model::address::AddressHash;
 use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::Event;
+use baton_model::format::DataFormat;
 use baton_model::permission::{PreferenceStatement, StatementBasis};
 use baton_model::profile::{BlockedAddress, Profile};
 use baton_model::reason::{Reason, ReasonCode};
@@ -34,6 +35,8 @@ const REPLIES_EXPECTED_FOR: SignedDuration = SignedDuration::from_hours(30 * 24)
 pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     let ours = Arc::clone(&turn.state.profile);
     let current = Arc::clone(&turn.current);
+    // The suppression list must learn that these are the primary's own, even if they lose against its opt-ins.
+    turn.output.links_subscribers |= theirs.opt_outs().next().is_some() && turn.supports(DataFormat::LISTED_OPT_OUTS);
     let mut merged = Profile::clone(&ours);
     for statement in theirs.statements().filter_map(|statement| inherited(turn, statement, theirs, is_visitor)) {
         merged.record(statement);

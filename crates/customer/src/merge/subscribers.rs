@@ -1,5 +1,5 @@
-//! Keeps a customer's [`IdentityStatus`], and asks for the work on *provisional* customers who have the same address:
-//! they get this customer's opt-outs, and are merged once this customer has proven the address.
+//! Keeps a customer's [`IdentityStatus`], and asks for the work on their addresses: those get the customer's opt-outs,
+//! and a *provisional* customer who has one is merged once this customer has proven it.
 
 use std::sync::Arc;
 
@@ -99,16 +99,17 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent, traits: &Fields)
     }
 }
 
-/// Ends the claim on an address that a new profile replaces, and notes opt-outs that others must get.
+/// Ends the claim on an address that a new profile replaces, and notes opt-outs that its addresses must get.
 pub(crate) fn observe_profile(turn: &mut Turn<'_>, after: &mut Profile) {
-    if !is_tracked(turn) || after.identity.is_provisional() {
-        return;
-    }
     let before = &turn.state.profile;
-    end_claim_if_moved(turn.id, before, after);
+    let can_claim = is_tracked(turn) && !after.identity.is_provisional();
+    if can_claim {
+        end_claim_if_moved(turn.id, before, after);
+    }
     let has_changed = |name| before.traits.get(name) != after.traits.get(name);
-    turn.output.links_subscribers |= after.opt_outs().next().is_some()
-        && (has_changed(EMAIL) || has_changed("phone") || after.opt_outs().ne(before.opt_outs()));
+    let has_news = after.opt_outs().ne(before.opt_outs())
+        || (after.opt_outs().next().is_some() && (has_changed(EMAIL) || has_changed("phone")));
+    turn.output.links_subscribers |= has_news && (can_claim || turn.supports(DataFormat::LISTED_OPT_OUTS));
 }
 
 /// Returns the request that the decision needs, if any.
@@ -119,10 +120,9 @@ pub(crate) fn request(turn: &Turn<'_>) -> Option<CrossCustomerRequest> {
         .chain(profile.former_emails())
         .map(|email| email.as_str().to_owned())
         .collect();
-    let phone = profile.opt_outs().next().and_then(|_| {
-        let country = turn.environment.settings.default_country.as_deref();
-        Some(destination::from_profile(&Channel::placeholder(ChannelKind::Sms), profile, country)?.address.text)
-    });
+    let country = turn.environment.settings.default_country.as_deref();
+    let phone = destination::from_profile(&Channel::placeholder(ChannelKind::Sms), profile, country);
+    let phone = phone.map(|destination| destination.address.text);
     (!emails.is_empty() || phone.is_some()).then(|| CrossCustomerRequest {
         customer: turn.id.clone(),
         other: turn.id.clone(),

@@ -13,7 +13,7 @@ use baton_model::suppression::{
     CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
-use baton_model::text_id::TopicId;
+use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::{Fields, Value};
 use baton_ports::preferences::{PreferenceChange, PreferencesError};
 use jiff::Timestamp;
@@ -142,21 +142,20 @@ impl CustomerPreferences {
     /// without knowing that, so a failure to read the list is ignored.
     pub(super) async fn is_blocked(&self, address: CanonicalAddress) -> bool {
         let blocks = |entry: &SuppressionEntry| {
-            entry.is_active
-                && entry.cause != SuppressionCause::Unsubscribe
-                && !matches!(entry.scope, SuppressionScope::Topic(_))
+            entry.is_active && entry.cause != SuppressionCause::Unsubscribe && entry.scope.is_general()
         };
         self.list.record(address).await.is_ok_and(|record| record.entries.iter().any(blocks))
     }
 
     /// Writes a change to the suppression list. For a selection of topics, only the `differing` ones are written.
+    /// `customer` is `None` after an erasure.
     pub(super) async fn write_to_list(
         &self,
         address: Option<CanonicalAddress>,
         target: &UnsubscribeTarget,
         change: &PreferenceChange,
         differing: &[(TopicId, Subscription)],
-        is_gone: bool,
+        customer: Option<&CustomerId>,
     ) -> Result<(), PreferencesError> {
         let Some(address) = address else { return Ok(()) };
         let actions = match change {
@@ -172,7 +171,7 @@ impl CustomerPreferences {
                 actions_for(differing, |id| topics.contains_key(id))
             }
         };
-        self.write_actions(&address, actions, source(change), is_gone).await
+        self.write_actions(&address, target, actions, source(change), customer).await
     }
 
     /// Writes each choice about a type of channel for the customer's address of that type.
@@ -186,7 +185,7 @@ impl CustomerPreferences {
         for address in self.addresses(target, known) {
             let ids = channel_topics(&library.current().taxonomy, address.kind);
             let actions = actions_for(differing, |id| ids.contains(id));
-            self.write_actions(&address, actions, BY_PAGE, known.id.is_none()).await?;
+            self.write_actions(&address, target, actions, BY_PAGE, known.id.as_ref()).await?;
         }
         Ok(())
     }
@@ -215,13 +214,18 @@ impl CustomerPreferences {
     async fn write_actions(
         &self,
         address: &CanonicalAddress,
-        actions: Vec<SuppressionAction>,
+        target: &UnsubscribeTarget,
+        mut actions: Vec<SuppressionAction>,
         by: &str,
-        is_gone: bool,
+        customer: Option<&CustomerId>,
     ) -> Result<(), PreferencesError> {
+        // A link proves only the address that it went to. At another one, the customer's event lifts what it may.
+        if target.address.as_ref() != Some(address) {
+            actions.retain(|action| !action.is_lift());
+        }
         let statement = |action| SuppressionStatement {
             address: address.clone(),
-            action,
+            action: self.list.by_customer(action, customer.unwrap_or(&target.customer)),
             at: None,
             id: new_statement_id(),
             by: by.to_owned(),
@@ -230,8 +234,8 @@ impl CustomerPreferences {
         let mut statements: Vec<_> = actions.into_iter().map(statement).collect();
         let audited = self.list.audit_lifts(&statements, None).await;
         // An opt-out must not wait for the audit log.
-        statements.retain(|statement| audited.is_ok() || !matches!(statement.action, SuppressionAction::Lift(..)));
-        let written = if is_gone {
+        statements.retain(|statement| audited.is_ok() || !statement.action.is_lift());
+        let written = if customer.is_none() {
             self.list.write_concealed_statements(statements).await
         } else {
             self.list.write_statements(statements).await.map(drop)

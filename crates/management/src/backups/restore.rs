@@ -310,11 +310,12 @@ fn rekeyed(key: ListKey, record: SuppressionRecord, hasher: &ListHasher) -> Vec<
     if address.as_ref().is_some_and(|address| hasher.address(address.kind, &address.text) == key) {
         return Vec::new();
     }
-    let restate = |(address, SuppressionEntry { cause, scope, is_active, at, id, by, detail, .. })| {
-        let action = if is_active {
-            SuppressionAction::Suppress(cause, scope)
-        } else {
-            SuppressionAction::Lift(vec![cause], Some(scope))
+    let restate = |(address, SuppressionEntry { cause, scope, is_active, at, id, by, detail, author, .. })| {
+        let action = match (is_active, author) {
+            (true, Some(author)) => SuppressionAction::OptOut(scope, author),
+            (true, None) => SuppressionAction::Suppress(cause, scope),
+            (false, Some(author)) => SuppressionAction::TakeBack(scope, author),
+            (false, None) => SuppressionAction::Lift(vec![cause], Some(scope)),
         };
         hasher.change(SuppressionStatement { address, action, at: Some(at), id, by, detail })
     };

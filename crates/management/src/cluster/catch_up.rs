@@ -14,7 +14,7 @@ use baton_customer::{Customer, CustomerCommand, DecisionEnvironment, DecisionSet
 use baton_model::budget::BudgetAccount;
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
 use baton_model::money::Money;
-use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
+use baton_model::permission::{ContactTarget, CustomerRecipient, may_contact};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
@@ -223,7 +223,7 @@ fn is_suppressed(
     let addresses = list.addresses(channel.kind, Some(destination), profile);
     let hasher = list.hasher().ok()?;
     let listed = list.group()?.read_blocking(|records| hasher.listed(records, &addresses)).ok()?.ok()?;
-    let contact = ContactIntent { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
+    let contact = permitted.contact();
     let recipient = ContactTarget {
         channel,
         person: profile.map(|profile| CustomerRecipient { id, profile }),

@@ -43,6 +43,8 @@ pub enum StatementBasis {
     Visitor,
     /// Like `Undated`, with the [id of the import](crate::suppression::ImportId) of contacts, so that it can be undone.
     Imported(u64),
+    /// A refusal of a consent that the customer has never given. It is no opt-out of their addresses.
+    Unticked,
 }
 
 impl StatementBasis {
@@ -76,7 +78,10 @@ impl<T> StatedFact<T> {
             StatementBasis::Live => self.at >= opt_out.at,
             StatementBasis::Dated => self.at > opt_out.at,
             StatementBasis::Step(_) => self.at > opt_out.at || self.authority == opt_out.authority,
-            StatementBasis::Undated | StatementBasis::Visitor | StatementBasis::Imported(_) => false,
+            StatementBasis::Undated
+            | StatementBasis::Visitor
+            | StatementBasis::Imported(_)
+            | StatementBasis::Unticked => false,
         }
     }
 
@@ -89,7 +94,13 @@ impl<T> StatedFact<T> {
         }
     }
 
-    fn with_value<V>(&self, value: V) -> StatedFact<V> {
+    fn become_withdrawal(&mut self) {
+        if self.authority == StatementBasis::Unticked {
+            self.authority = StatementBasis::Live;
+        }
+    }
+
+    pub(super) fn with_value<V>(&self, value: V) -> StatedFact<V> {
         StatedFact {
             value,
             at: self.at,
@@ -108,7 +119,7 @@ impl Profile {
         {
             format!("{} {VISITOR_SUFFIX}", statement.source).trim_start().clone_into(&mut statement.source);
         }
-        if is_opt_out && !matches!(statement.authority, StatementBasis::Step(_)) {
+        if is_opt_out && !matches!(statement.authority, StatementBasis::Step(_) | StatementBasis::Unticked) {
             // The basis of such an opt-out makes no difference, and the default takes no storage.
             statement.authority = StatementBasis::Live;
         }
@@ -130,8 +141,14 @@ impl Profile {
         }
     }
 
-    /// Gives each statement the proof that its source names, which is all that data format 10 can store.
-    pub fn read_proofs_from_sources(&mut self) {
+    /// Returns whether the customer can have consented to a purpose, now or earlier.
+    pub fn may_have_consented(&self, purpose: &PurposeId) -> bool {
+        self.consents.get(purpose).is_some_and(|stated| stated.authority != StatementBasis::Unticked)
+    }
+
+    /// Leaves only what data format 10 can store: the proof that a statement's source names, and no unticked consent.
+    pub fn reduce_to_format_10(&mut self) {
+        self.consents.iter_mut().for_each(|(_, stated)| stated.become_withdrawal());
         self.consents.iter_mut().for_each(|(_, stated)| stated.confirmed_on = confirmed_on(&stated.source));
         self.subscriptions.iter_mut().for_each(|(_, stated)| stated.confirmed_on = confirmed_on(&stated.source));
     }
@@ -220,8 +237,18 @@ fn merge_statement<Id: Ord + Clone, T: PartialEq>(
             (new.authority.proves_recipient_action(), new.at)
                 >= (existing.authority.proves_recipient_action(), existing.at)
         }
-        (true, false) => new.reverses(existing),
-        (false, true) => new.at >= existing.at || !existing.reverses(&new),
+        (true, false) => {
+            if new.at <= existing.at {
+                existing.become_withdrawal();
+            }
+            new.reverses(existing)
+        }
+        (false, true) => {
+            if existing.at <= new.at {
+                new.become_withdrawal();
+            }
+            new.at >= existing.at || !existing.reverses(&new)
+        }
         (false, false) => {
             if new.authority != existing.authority {
                 // The opt-out no longer comes from a single journey run, so no run may reverse it as its own.

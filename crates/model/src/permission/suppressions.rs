@@ -4,17 +4,20 @@
 //! Entries of the current address apply with their full scope. Entries that a former address had while it was the
 //! person's stop only optional messages (marketing, and service messages with a topic), until the person subscribes
 //! again. Bounces never follow the person.
+//!
+//! A customer's newer opt-in reverses their own unsubscribe. Any other one needs the proven holder of the address.
 
 use jiff::Timestamp;
 
 use super::{ContactIntent, CustomerRecipient};
 use crate::confirmation::covers_channel;
 use crate::event::confirmed_on;
-use crate::profile::Consent;
+use crate::profile::{Consent, StatedFact};
 use crate::reason::{Reason, ReasonCode};
+use crate::send::Category;
 use crate::suppression::{BY_ERASURE, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
-use crate::text_id::TopicId;
+use crate::text_id::is_spelt_alike;
 
 /// How the detail of a refusal describes a bounce and a complaint. Statistics recognise the cause by these words.
 pub(super) const ADDRESS_BOUNCED: &str = "the address bounced";
@@ -30,12 +33,14 @@ pub struct RecipientSuppressions {
     /// The list has not been read yet, but will be before the delivery attempt. Until then, an opt-out that it may have
     /// lifted does not block the message.
     pub is_unread: bool,
+    /// The cluster has data format 10, whose entries have no author, so an unproven holder can reverse them too.
+    pub lacks_authors: bool,
 }
 
 impl RecipientSuppressions {
     /// The placeholder within a customer's decision, which must be replayable and so cannot read the list. If the list
     /// refuses the message, that is recorded later as the outcome of the delivery attempt.
-    pub const UNREAD: Self = Self { own: Vec::new(), former: Vec::new(), is_unread: true };
+    pub const UNREAD: Self = Self { own: Vec::new(), former: Vec::new(), is_unread: true, lacks_authors: false };
 
     /// Returns whether the address's opt-out from all topics can have been lifted since an instant.
     pub(super) fn may_be_lifted_since(&self, at: Timestamp) -> bool {
@@ -44,7 +49,8 @@ impl RecipientSuppressions {
             || lifted.any(|entry| {
                 entry.at >= at
                     && entry.cause != SuppressionCause::Bounce
-                    && !matches!(entry.scope, SuppressionScope::Topic(_))
+                    && entry.scope.is_general()
+                    && entry.author.is_none()
             })
     }
 
@@ -52,6 +58,16 @@ impl RecipientSuppressions {
     pub fn personal_entries(&self) -> impl Iterator<Item = &SuppressionEntry> {
         let entries = self.own.iter().chain(&self.former).flat_map(|record| &record.entries);
         entries.filter(|entry| entry.is_active && entry.cause != SuppressionCause::Bounce)
+    }
+
+    /// Returns whether an opt-in can reverse the unsubscribes that others have made at the person's address.
+    pub fn speaks_for_address<T>(
+        &self,
+        person: CustomerRecipient<'_>,
+        opt_in: &StatedFact<T>,
+        kind: ChannelKind,
+    ) -> bool {
+        self.lacks_authors || person.is_proven(opt_in, kind)
     }
 
     /// Returns why the suppression list blocks the message, if it does.
@@ -65,39 +81,26 @@ impl RecipientSuppressions {
         if self.own.iter().chain(&self.former).all(|record| record.entries.is_empty()) {
             return None;
         }
-        let on_channel = contact.topic.as_ref().and_then(|topic| taxonomy.topic_on(topic, channel.kind));
-        // `None` if the entry does not cover the message. Otherwise, the topic to which a subscription would reverse
-        // the entry.
-        let covered = |entry: &SuppressionEntry| match &entry.scope {
-            _ if !entry.is_active => None,
-            SuppressionScope::Everything => Some(contact.topic.as_ref()),
-            _ if !contact.is_optional() => None,
-            SuppressionScope::Marketing => Some(contact.topic.as_ref()),
-            SuppressionScope::Topic(only) => {
-                [contact.topic.as_ref(), on_channel.as_ref()].into_iter().find(|topic| *topic == Some(only))
-            }
+        let kind = channel.kind;
+        let covered =
+            |entry: &SuppressionEntry| subject(&entry.scope, contact, kind, taxonomy).filter(|_| entry.is_active);
+        let resubscribed_at = |entry: &SuppressionEntry, subject: &SuppressionScope| {
+            self.lifted_at(entry, SuppressionCause::Unsubscribe, subject, kind).filter(|_| !subject.is_general())
         };
-        let subscribed_at = |topic| person?.subscribed_at(topic, channel.kind);
-        let resubscribed_at = |topic: Option<&TopicId>| {
-            self.lifted_at(SuppressionCause::Unsubscribe, &SuppressionScope::Topic(topic?.clone()), channel.kind)
-        };
-        let consented_at = || {
-            let consents = person.filter(|person| !person.id.is_visitor())?.profile.consents.values();
-            let granted = consents.filter(|it| it.value == Consent::Granted && it.authority.proves_recipient_action());
-            granted.map(|it| it.at).max()
+        let is_taken_back = |entry: &SuppressionEntry, subject: &SuppressionScope| {
+            let statements = person.and_then(|it| it.opt_in(subject, kind).zip(entry.own_statement([it.id])));
+            statements.is_some_and(|(opt_in, opt_out)| opt_in.reverses(&opt_out))
         };
 
-        let address_since = person.and_then(|person| person.profile.address_since(channel.address_trait()?));
         for entry in self.own.iter().flat_map(|record| &record.entries) {
-            let Some(topic) = covered(entry) else { continue };
+            let Some(subject) = covered(entry) else { continue };
             let is_void = match entry.cause {
                 // A landline bounces SMS, but takes calls.
-                SuppressionCause::Bounce => channel.kind == ChannelKind::Voice,
+                SuppressionCause::Bounce => kind == ChannelKind::Voice,
                 SuppressionCause::Unsubscribe => {
-                    // A subscription that was made under another address does not count for this one.
-                    let subscribed_at = subscribed_at(topic).filter(|at| address_since <= Some(*at));
-                    let has_returned = entry.by == BY_ERASURE && consented_at() > Some(entry.at);
-                    subscribed_at > Some(entry.at) || resubscribed_at(topic) >= Some(entry.at) || has_returned
+                    resubscribed_at(entry, &subject) >= Some(entry.at)
+                        || is_taken_back(entry, &subject)
+                        || person.is_some_and(|person| self.is_reversed_by_holder(entry, &subject, person, channel))
                 }
                 SuppressionCause::Stop | SuppressionCause::Complaint | SuppressionCause::Manual => false,
             };
@@ -106,16 +109,17 @@ impl RecipientSuppressions {
             }
         }
         for entry in self.former.iter().flat_map(|record| &record.entries) {
-            let Some(topic) =
+            let Some(subject) =
                 covered(entry).filter(|_| contact.is_optional() && entry.cause != SuppressionCause::Bounce)
             else {
                 continue;
             };
             let started_at = self
-                .lifted_at(SuppressionCause::Stop, &SuppressionScope::Everything, channel.kind)
+                .lifted_at(entry, SuppressionCause::Stop, &SuppressionScope::Everything, kind)
                 .filter(|_| entry.cause == SuppressionCause::Stop);
-            let reversed_at = subscribed_at(topic).max(resubscribed_at(topic)).max(started_at);
-            if reversed_at <= Some(entry.at) {
+            let opted_in_at = person.and_then(|person| person.opted_in_at(&subject, kind));
+            let reversed_at = opted_in_at.max(resubscribed_at(entry, &subject)).max(started_at);
+            if reversed_at <= Some(entry.at) && !is_taken_back(entry, &subject) {
                 let Reason { code, detail } = refusal_reason(entry);
                 return Some(Reason::new(code, format!("under the customer's former address, {detail}")));
             }
@@ -123,21 +127,87 @@ impl RecipientSuppressions {
         None
     }
 
-    /// Returns when the current address's entry with this cause and scope was lifted.
-    fn lifted_at(&self, cause: SuppressionCause, scope: &SuppressionScope, kind: ChannelKind) -> Option<Timestamp> {
+    /// Returns whether the person, as the holder of the address, has opted in since an unsubscribe.
+    fn is_reversed_by_holder(
+        &self,
+        entry: &SuppressionEntry,
+        subject: &SuppressionScope,
+        person: CustomerRecipient<'_>,
+        channel: &Channel,
+    ) -> bool {
+        let kind = channel.kind;
+        // An opt-in that was made under another address does not count for this one.
+        let address_since = channel.address_trait().and_then(|name| person.profile.address_since(name));
+        let has_opted_in =
+            person.opted_in_at(subject, kind).is_some_and(|at| at > entry.at && address_since <= Some(at))
+                && person.opt_in(subject, kind).is_some_and(|opt_in| self.speaks_for_address(person, &opt_in, kind));
+        let shows_return = |consent: &StatedFact<Consent>| {
+            consent.value == Consent::Granted
+                && consent.authority.proves_recipient_action()
+                && consent.at > entry.at
+                && self.speaks_for_address(person, consent, kind)
+        };
+        has_opted_in
+            || (entry.by == BY_ERASURE && !person.id.is_visitor() && person.profile.consents.values().any(shows_return))
+    }
+
+    /// Returns when the current address's entry with this cause and scope was lifted, if that can end `opt_out`.
+    fn lifted_at(
+        &self,
+        opt_out: &SuppressionEntry,
+        cause: SuppressionCause,
+        scope: &SuppressionScope,
+        kind: ChannelKind,
+    ) -> Option<Timestamp> {
         let entries = self.own.iter().filter_map(|record| record.entry(cause, scope));
         // In data format 9, the lift of a double opt-in is stored for every type of channel.
         entries
-            .filter(|entry| !entry.is_active && covers_channel(confirmed_on(&entry.detail), kind))
+            .filter(|entry| {
+                !entry.is_active && entry.may_end(opt_out) && covers_channel(confirmed_on(&entry.detail), kind)
+            })
             .map(|entry| entry.at)
             .max()
+    }
+}
+
+/// Returns `None` if a scope does not cover the message. Otherwise, returns what an opt-in must be about to reverse it.
+fn subject(
+    scope: &SuppressionScope,
+    contact: &ContactIntent,
+    kind: ChannelKind,
+    taxonomy: &Taxonomy,
+) -> Option<SuppressionScope> {
+    let general = || contact.topic.clone().map_or(SuppressionScope::Marketing, SuppressionScope::Topic);
+    // An opt-out that arrived before its topic or purpose was published has kept the sender's spelling.
+    let names =
+        |listed: &str, is_published: bool, id: &str| listed == id || (!is_published && is_spelt_alike(listed, id));
+    match scope {
+        SuppressionScope::Everything => Some(general()),
+        _ if !contact.is_optional() => None,
+        SuppressionScope::Marketing => Some(general()),
+        SuppressionScope::Topic(listed) => {
+            let topic = contact.topic.as_ref()?;
+            let mut ids = [Some(topic.clone()), taxonomy.topic_on(topic, kind)].into_iter().flatten();
+            let is_published = taxonomy.topics.contains_key(listed);
+            ids.find(|id| names(listed.as_str(), is_published, id.as_str())).map(SuppressionScope::Topic)
+        }
+        SuppressionScope::Purpose(listed) => {
+            let purpose = contact.purpose.as_ref().filter(|_| contact.category == Category::Marketing)?;
+            names(listed.as_str(), taxonomy.purposes.contains_key(listed), purpose.as_str())
+                .then(|| SuppressionScope::Purpose(purpose.clone()))
+        }
     }
 }
 
 fn refusal_reason(SuppressionEntry { cause, scope, at, by, .. }: &SuppressionEntry) -> Reason {
     let (code, what) = match cause {
         SuppressionCause::Stop => (ReasonCode::Unsubscribed, "the number replied STOP".to_owned()),
-        SuppressionCause::Unsubscribe => (ReasonCode::Unsubscribed, format!("the address unsubscribed from {scope}")),
+        SuppressionCause::Unsubscribe => match scope {
+            SuppressionScope::Purpose(id) => {
+                (ReasonCode::Consent, format!("the address withdrew its consent to `{id}`"))
+            }
+            _ => (ReasonCode::Unsubscribed, format!("the address unsubscribed from {scope}")),
+        },
         SuppressionCause::Bounce => (ReasonCode::SuppressionList, ADDRESS_BOUNCED.to_owned()),
         SuppressionCause::Complaint => (ReasonCode::SuppressionList, RECIPIENT_COMPLAINED.to_owned()),
         SuppressionCause::Manual => (ReasonCode::SuppressionList, format!("the address was suppressed for {scope}")),

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::permission::{
-    ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, may_contact,
+    ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, StatementBasis, may_contact,
 };
 use crate::profile::{Profile, StatedFact, Subscription};
 use crate::send::Category;
@@ -30,6 +30,11 @@ fn record_after(statements: &[&str]) -> SuppressionRecord {
         let action = match words[2] {
             "STOP" | "START" => SuppressionAction::from_keyword(words[2] == "STOP"),
             "subscribe" => SuppressionAction::Lift(vec![SuppressionCause::Unsubscribe], Some(scope(words[3]))),
+            action @ ("by" | "undone-by") => {
+                let author = OptOutAuthor::new(&words[3].parse().unwrap(), StatementBasis::Live);
+                let action = if action == "by" { SuppressionAction::OptOut } else { SuppressionAction::TakeBack };
+                action(words.get(4).map_or(SuppressionScope::Marketing, |name| scope(name)), author)
+            }
             "lift" => SuppressionAction::Lift(SuppressionCause::ALL.to_vec(), None),
             cause => SuppressionAction::Suppress(
                 SuppressionCause::ALL.into_iter().find(|it| it.name() == cause).unwrap(),
@@ -105,10 +110,34 @@ fn the_newest_statement_wins_and_a_redelivered_one_changes_nothing() {
 }
 
 #[test]
-fn a_customers_own_subscription_overrides_only_an_older_unsubscribe_from_its_topic() {
-    assert_eq!(allowed_messages(&record_after(&["a 10 unsubscribe marketing"]), Some(20)), "receipt service news");
-    assert_eq!(allowed_messages(&record_after(&["a 30 unsubscribe marketing"]), Some(20)), "receipt service");
-    assert_eq!(allowed_messages(&record_after(&["a 10 STOP"]), Some(20)), "");
+fn an_unproven_subscription_overrides_only_the_customers_own_older_unsubscribe() {
+    let table: [(&[&str], &str); 7] = [
+        (&["a 10 by ada"], "receipt service news"),
+        (&["a 30 by ada"], "receipt service"),
+        (&["a 10 by ben"], "receipt service"),
+        (&["a 10 by ada", "b 5 by ben"], "receipt service"),
+        (&["a 5 unsubscribe marketing", "b 10 by ada"], "receipt service"),
+        (&["a 5 by ben", "b 6 subscribe marketing", "c 10 by ada"], "receipt service news"),
+        (&["a 10 STOP"], ""),
+    ];
+    for (statements, expected) in table {
+        assert_eq!(allowed_messages(&record_after(statements), Some(20)), expected, "{statements:?}");
+    }
+}
+
+#[test]
+fn an_author_takes_back_no_opt_out_of_another_in_any_order() {
+    let table: [(&[&str], &str); 6] = [
+        (&["a 10 by ben", "b 30 undone-by ben"], "receipt service news offers"),
+        (&["a 10 by ben", "b 30 undone-by ben news"], "receipt service news"),
+        (&["a 10 by ben", "b 30 undone-by ben", "c 20 by cleo"], "receipt service"),
+        (&["a 10 by ben", "c 20 by cleo", "b 30 undone-by ben"], "receipt service"),
+        (&["c 5 by cleo", "a 10 by ben news", "b 30 undone-by ben news"], "receipt service"),
+        (&["a 10 by ben", "b 30 undone-by ben", "c 20 by ben"], "receipt service news offers"),
+    ];
+    for (statements, expected) in table {
+        assert_eq!(allowed_messages(&record_after(statements), None), expected, "{statements:?}");
+    }
 }
 
 #[test]

@@ -208,7 +208,15 @@ layout_struct!(BlockedAddress { channel, address, stated });
 layout_struct!(Guest { visitor, traits, until });
 layout_struct!(FormerAddress { kind, address, country, until });
 layout_enum!(IdentityStatus { 1 => Unknown, 2 => Provisional, 3 => Unclaimed, 4 => Unverified, 5 => Claimed, 6 => Sender, 7 => Proven });
-layout_enum!(StatementBasis { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor, 6 => Imported(import) });
+layout_enum!(StatementBasis {
+    1 => Live,
+    2 => Dated,
+    3 => Step(enrolment),
+    4 => Undated,
+    5 => Visitor,
+    6 => Imported(import),
+    7 => Unticked,
+});
 // `most` is the timestamp that most traits share, and `others` has the exceptions.
 layout_struct!(TraitTimes { most, others });
 layout_struct!(LastSeen { timezone, locale });

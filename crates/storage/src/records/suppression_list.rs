@@ -3,7 +3,7 @@
 //! group (the Raft group for cluster-wide state).
 //!
 //! Keys: kinds 0x50 to 0x53, with 16-byte keyed hashes in place of addresses and tokens. Values: layout version 1, or
-//! up to 4 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
+//! up to 5 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
 //! a token is removed when its provider reports it as invalid, or when it is old and its owner no longer has it.
 
 pub mod feed;
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_model::suppression::{
-    CanonicalAddress, ImportId, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope,
+    CanonicalAddress, ImportId, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope,
     SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
@@ -131,8 +131,15 @@ layout_enum!(ChannelKind {
     8 => Voice,
 });
 layout_enum!(SuppressionCause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
-layout_enum!(SuppressionScope { 1 => Everything, 2 => Marketing, 3 => Topic(topic) });
-layout_enum!(SuppressionAction { 1 => Suppress(cause, scope), 2 => Lift(causes, scope) });
+layout_enum!(SuppressionScope { 1 => Everything, 2 => Marketing, 3 => Topic(topic), 4 => Purpose(purpose) });
+layout_enum!(SuppressionAction {
+    1 => Suppress(cause, scope),
+    2 => Lift(causes, scope),
+    3 => OptOut(scope, author),
+    4 => Attribute(scope, before, author),
+    5 => TakeBack(scope, author),
+});
+layout_struct!(OptOutAuthor { customer, basis });
 layout_struct!(CanonicalAddress { kind, text });
 layout_struct!(SuppressionStatement { address, action, at, id, by, detail });
 

@@ -85,6 +85,12 @@ impl ErasureInventory {
         self.current.extend(stated);
     }
 
+    /// Adds an address that the profile may lack, with the name of its trait.
+    pub fn add_other(&mut self, channels: &[Channel], name: &str, address: &str) {
+        let traits = Fields::from_iter([(name.to_owned(), Value::from(address))]);
+        self.collect_addresses(channels, traits, &EncodedFields::default());
+    }
+
     fn add_state(&mut self, known: &Customer, channels: &[Channel]) {
         let sections = known.sections();
         self.last_active = Some(sections.head.last_active());

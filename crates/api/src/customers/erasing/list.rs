@@ -1,13 +1,13 @@
 //! What an erasure needs from the suppression list: the records to conceal, and the opt-outs that must apply if the
 //! person returns, under their own id or another.
 
-use baton_control::suppression::BY_ERASURE;
+use baton_control::suppression::{BY_ERASURE, StatingCustomer};
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState, Tombstone};
 use baton_model::identity::IdentityStatus;
 use baton_model::permission::CustomerRecipient;
-use baton_model::profile::{ALL_TOPICS, Consent, Profile, Subscription};
+use baton_model::profile::{ALL_TOPICS, Consent, Profile, StatedFact, Subscription};
 use baton_model::suppression::{
     CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionEntry, SuppressionScope,
 };
@@ -23,6 +23,22 @@ use crate::customers::CustomerService;
 use crate::customers::subscribers::{Holder, other_holders};
 
 impl CustomerService {
+    /// Lists the opt-outs that have not reached the customer's addresses yet. An id that stands in for an address is
+    /// listed too, and must be concealed like one.
+    pub(super) async fn list_last_opt_outs(
+        &self,
+        id: &CustomerId,
+        found: &mut ErasureInventory,
+    ) -> Result<(), ClusterError> {
+        if let Some(name) = StatingCustomer::address_in_id(id) {
+            found.add_other(&self.address_channels(), name, id.as_str());
+        }
+        if found.profile.opt_outs().next().is_none() {
+            return Ok(());
+        }
+        Ok(self.list.list_concealed_opt_outs(StatingCustomer::new(id.clone(), &found.profile)).await?)
+    }
+
     /// The keys of the customer's current addresses, and of all their others that are listed.
     pub(super) async fn hashed_addresses(&self, found: &ErasureInventory) -> Result<Vec<HashedAddress>, ClusterError> {
         let country = found.profile.trusted().traits;
@@ -62,19 +78,21 @@ impl CustomerService {
         let addresses = channels.iter().map(|channel| self.list.addresses_of(channel, profile)).collect();
         let all = self.list.listed(addresses).await?;
         let mut kept = RetainedState::default();
+        let is_unsubscribed = |stated: &StatedFact<Subscription>| stated.value == Subscription::Unsubscribed;
         for (channel, listed) in channels.iter().zip(all) {
             for entry in listed.personal_entries().filter(|entry| entry.by != BY_ERASURE) {
-                let topic = topic_of(entry);
-                let is_known =
-                    profile.subscription(topic).is_some_and(|stated| stated.value == Subscription::Unsubscribed);
-                if !is_known && (CustomerRecipient { id, profile }).subscribed_at(topic, channel.kind) <= Some(entry.at)
-                {
-                    let newest = kept
-                        .unsubscribed
-                        .entry(topic.cloned().unwrap_or_else(|| channel.kind.all_topics()))
-                        .or_insert(entry.at);
-                    *newest = entry.at.max(*newest);
+                if (CustomerRecipient { id, profile }).opted_in_at(&entry.scope, channel.kind) > Some(entry.at) {
+                    continue;
                 }
+                let newest = match &entry.scope {
+                    SuppressionScope::Purpose(purpose) => kept.denied.entry(purpose.clone()).or_insert(entry.at),
+                    _ if profile.subscription(topic_of(entry)).is_some_and(is_unsubscribed) => continue,
+                    _ => {
+                        let topic = topic_of(entry).cloned().unwrap_or_else(|| channel.kind.all_topics());
+                        kept.unsubscribed.entry(topic).or_insert(entry.at)
+                    }
+                };
+                *newest = entry.at.max(*newest);
             }
         }
         Ok(kept)
@@ -98,9 +116,9 @@ impl CustomerService {
         Ok(())
     }
 
-    /// Returns the opt-outs that only the profile or a former address has, each with the key of a current address. On
-    /// the list, they also apply if a file or a shop names the person by another id. They get the time of the erasure,
-    /// so that no earlier opt-in reverses them. An address is left out if another customer who has it has opted in.
+    /// Returns the opt-outs that only a former address has, each with the key of a current address. There, they also
+    /// apply if a file or a shop names the person by another id. They get the time of the erasure, so that no earlier
+    /// opt-in reverses them. An address is left out if another customer who has it has opted in.
     pub(super) async fn unlisted_opt_outs(
         &self,
         id: &CustomerId,
@@ -118,7 +136,7 @@ impl CustomerService {
             let Some(own) = self.list.destination_of(&channel, &profile.trusted()) else { continue };
             let key = hasher.address(channel.kind, &own.address.text).0;
             let Some(address) = addresses.iter().find(|address| address.key == key) else { continue };
-            let mut scopes = refused_scopes(profile);
+            let mut scopes = if self.list.has_authors() { Vec::new() } else { refused_scopes(profile) };
             for scope in self.inherited_scopes(CustomerRecipient { id, profile }, &channel).await? {
                 if !scopes.contains(&scope) {
                     scopes.push(scope);
@@ -142,9 +160,8 @@ impl CustomerService {
         let mut listed = self.list.listed(vec![self.list.addresses_of(channel, person.profile)]).await?.remove(0);
         listed.own.clear();
         let scope_in_effect = |entry: &SuppressionEntry| {
-            let topic = topic_of(entry);
-            let scope = topic.cloned().map_or(SuppressionScope::Marketing, SuppressionScope::Topic);
-            (person.subscribed_at(topic, channel.kind) <= Some(entry.at)).then_some(scope)
+            let scope = if entry.scope.is_general() { SuppressionScope::Marketing } else { entry.scope.clone() };
+            (person.opted_in_at(&scope, channel.kind) <= Some(entry.at)).then_some(scope)
         };
         Ok(listed.personal_entries().filter_map(scope_in_effect).collect())
     }
@@ -189,8 +206,8 @@ pub(super) fn add_opt_outs(addresses: &mut [HashedAddress], opt_outs: &[(u128, R
     }
 }
 
-/// Returns what a profile has opted out of. The list knows no purposes, so it can express a withdrawn consent only if
-/// no other remains.
+/// Returns what a profile has opted out of, for the list of data format 10. That knows no purposes, so it can express a
+/// withdrawn consent only if no other remains.
 fn refused_scopes(profile: &Profile) -> Vec<SuppressionScope> {
     let has = |wanted: Consent| profile.consents.values().any(|stated| stated.value == wanted);
     let left = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);

@@ -52,6 +52,9 @@ impl CustomerService {
         response.remaining_customers = ids.iter().map(ToString::to_string).collect();
 
         let tombstone = self.tombstone_for_others(request, customer, by)?;
+        if !request.dry_run && !self.list.has_authors() {
+            self.forward_opt_outs(customer, self.subscribers_of(customer, &holders).await?).await?;
+        }
         if !ids.is_empty()
             && let Some(erased) = self.describe(vec![customer.clone()]).await?.pop()
         {
@@ -59,9 +62,6 @@ impl CustomerService {
             let is_shared =
                 others.iter().any(|it| !it.is_provisional() && it.email == erased.email && it.id != erased.id);
             for other in &others {
-                if !request.dry_run {
-                    self.pass_on_opt_outs(&erased, other).await?;
-                }
                 if erased.claims(other) && !is_shared {
                     response.remaining_customers.retain(|id| id != other.id.as_str());
                     response.erased_subscribers.push(other.id.to_string());

@@ -63,9 +63,14 @@ impl Merger {
     async fn execute(&self, request: &CrossCustomerRequest) -> Result<(), RpcError> {
         if let CrossCustomerTask::LinkSubscribers { emails, phone, .. } = &request.task {
             let emails = emails.iter().map(|email| LookupAddress::new(AddressKind::Email, email));
-            let phone = phone.iter().map(|phone| LookupAddress::new(AddressKind::Phone, phone));
+            // The suppression list has the opt-outs of a phone number, and no claim is about one.
+            let phone = phone
+                .iter()
+                .filter(|_| !self.service.list.has_authors())
+                .map(|phone| LookupAddress::new(AddressKind::Phone, phone));
             let holders = self.find(emails.chain(phone).flatten().collect()).await?;
-            return self.service.link_subscribers(&request.customer, &holders).await;
+            self.service.list_opt_outs(&request.customer, request.since(), &holders).await?;
+            return self.service.absorb_subscribers(&request.customer, &holders).await;
         }
         let CustomerService { customers, list, .. } = &self.service;
         if matches!(&request.task, CrossCustomerTask::Forget { tombstone, .. } if tombstone.expiry.is_none()) {
@@ -122,7 +127,7 @@ impl Merger {
             let is_erased = matches!(request.task, CrossCustomerTask::Forget { .. });
             let what = match request.task {
                 CrossCustomerTask::Forget { .. } => "the erasure of an alias",
-                CrossCustomerTask::LinkSubscribers { .. } => "the update of a subscriber with the same address",
+                CrossCustomerTask::LinkSubscribers { .. } => "the update of a customer's addresses",
                 _ => "a merge",
             };
             let warning =

@@ -93,7 +93,8 @@ impl LegacyCustomer {
         let email = taxonomy.channels.values().find(|channel| channel.kind == ChannelKind::Email);
         let unsubscribed = self.unsubscribed(taxonomy).filter_map(|(scope, StatedFact { at, source, .. })| {
             let written = self.address_at(email?, *at)?;
-            statement(email?, &written, SuppressionAction::Suppress(SuppressionCause::Unsubscribe, scope), *at, source)
+            let action = list.by_customer(SuppressionAction::Suppress(SuppressionCause::Unsubscribe, scope), &self.id);
+            statement(email?, &written, action, *at, source)
         });
         bounced.chain(unsubscribed).collect()
     }

@@ -39,8 +39,8 @@ pub struct SuppressionImportArgs {
     /// Cause for rows without one [default: manual]
     #[arg(long, value_parser = CAUSES)]
     cause: Option<String>,
-    /// Scope for rows without one: `everything`, `marketing` or `topic:ID` [default: marketing for an unsubscribe,
-    /// otherwise everything]
+    /// Scope for rows without one: `everything`, `marketing`, `topic:ID` or `purpose:ID` [default: marketing for an
+    /// unsubscribe, otherwise everything]
     #[arg(long)]
     scope: Option<String>,
     /// Also suppress the rows that the file marks as not opted out

@@ -5,7 +5,7 @@ use baton_governance::Provenance;
 use baton_journey::journey::{EventPattern, JOURNEY_PROPERTY, Journey, OnDuplicateKey};
 use baton_journey::step::StepKind;
 use baton_journey::step::wait_for::WaitCondition;
-use baton_model::address::is_email;
+
 use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange};
 use baton_model::event::{Event, EventWarning};
 use baton_model::history::StoredEvent;
@@ -194,8 +194,8 @@ pub(super) fn reused_id(turn: &Turn<'_>, event: &Event) -> Option<EventWarning> 
     Some(EventWarning::new(EventWarning::ID_REUSED, "message_id", message))
 }
 
-/// Returns a warning if the event is from a guest (another person in the customer's browser), is a statement that the
-/// opposite one overrules, or is an opt-out that seems to name its customer by an address.
+/// Returns a warning if the event is from a guest (another person in the customer's browser), or is a statement that
+/// the opposite one overrules.
 pub(super) fn no_effect(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Option<EventWarning> {
     if provenance.is_guest() {
         let message = "the address is not that of the customer who signed in under this anonymous id, so it is used \
@@ -210,12 +210,7 @@ pub(super) fn no_effect(turn: &Turn<'_>, event: &Event, provenance: &Provenance)
                            opt-out is new";
             Some(EventWarning::new("opt_in_kept", "timestamp", message.to_owned()))
         }
-        (true, true) if turn.state.profile.traits.is_empty() && is_email(turn.id.as_str()) => {
-            let message = "the id is an email address, but this customer has no traits, so the opt-out does not reach \
-                           an account with that address: send it under the account's id, or add the address to the \
-                           suppression list";
-            Some(EventWarning::new("address_as_id", "customer_id", message.to_owned()))
-        }
+
         _ => None,
     }
 }

@@ -16,7 +16,7 @@ use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::ids::{DefinitionsVersion, ShardId};
-use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
+use baton_model::permission::{ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, StepId, TemplateId};
@@ -213,7 +213,7 @@ impl SimulatedSender {
                 return AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, ""));
             }
         };
-        let contact = ContactIntent { category: attempt.category, purpose: None, topic: attempt.topic.clone() };
+        let contact = attempt.contact();
         let person = Some(CustomerRecipient { id: customer.id(), profile: customer.sections().profile });
         let taxonomy = &self.snapshot.library.current().taxonomy;
         if attempt.is_to_customer()

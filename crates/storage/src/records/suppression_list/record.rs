@@ -1,6 +1,7 @@
 //! Encodes the suppression list's record of one address. Layout version 2 adds when each entry became active, and
 //! version 3 adds the changes that came from imports. Version 4 has the same fields, and marks the address of an erased
-//! customer. A row uses the lowest version that can represent it.
+//! customer. Version 5 adds that mark as a field, and the author of each entry. A row uses the lowest version that can
+//! represent it.
 
 use baton_model::encoding::ByteReader;
 use baton_model::suppression::{ImportedEntry, SuppressionEntry, SuppressionRecord};
@@ -12,7 +13,9 @@ use crate::records::layout::{
 };
 
 pub(super) fn write(record: &SuppressionRecord) -> Bytes {
-    let version = if record.is_erased {
+    let version = if record.entries.iter().any(|entry| entry.author.is_some()) {
+        5
+    } else if record.is_erased {
         4
     } else if record.imports.is_empty() {
         2
@@ -30,11 +33,17 @@ pub(super) fn write(record: &SuppressionRecord) -> Bytes {
         if version >= 3 {
             record.imports.put(out);
         }
+        if version >= 5 {
+            record.is_erased.put(out);
+            for entry in &record.entries {
+                entry.author.put(out);
+            }
+        }
     })
 }
 
 pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadRowError> {
-    let version = value.first().map_or(2, |version| *version).clamp(2, 4);
+    let version = value.first().map_or(2, |version| *version).clamp(2, 5);
     let take = |input: &mut ByteReader<'_>| {
         let mut record = SuppressionRecord::take(input)?;
         for entry in &mut record.entries {
@@ -43,6 +52,12 @@ pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadRo
         record.is_erased = version == 4;
         if version >= 3 {
             record.imports = Layout::take(input)?;
+        }
+        if version >= 5 {
+            record.is_erased = Layout::take(input)?;
+            for entry in &mut record.entries {
+                entry.author = Layout::take(input)?;
+            }
         }
         Ok(record)
     };
@@ -73,7 +88,7 @@ impl Layout for SuppressionRecord {
 
 impl Layout for SuppressionEntry {
     fn put(&self, out: &mut Vec<u8>) {
-        let Self { cause, scope, is_active, at, id, by, detail, active_since: _ } = self;
+        let Self { cause, scope, is_active, at, id, by, detail, active_since: _, author: _ } = self;
         cause.put(out);
         scope.put(out);
         is_active.put(out);
@@ -93,6 +108,7 @@ impl Layout for SuppressionEntry {
             by: Layout::take(input)?,
             detail: Layout::take(input)?,
             active_since: None,
+            author: None,
         })
     }
 }
@@ -110,6 +126,7 @@ impl crate::records::tests::generator::Generate for SuppressionEntry {
             by: Generate::generate(choices),
             detail: Generate::generate(choices),
             active_since: None,
+            author: None,
         }
     }
 }

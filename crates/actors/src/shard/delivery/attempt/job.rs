@@ -16,7 +16,7 @@ use baton_journey::opt_out::OptOutObstacle;
 use baton_model::ids::Epoch;
 use baton_model::inbox::InboxMessage;
 use baton_model::money::Money;
-use baton_model::permission::ContactIntent;
+
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
@@ -221,20 +221,21 @@ impl AttemptJob {
 
     /// Returns the inputs of the last checks before the provider is called, such as the suppression list.
     fn screening(&self, permit: &DeliveryPermit) -> ScreeningInput {
-        let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permit;
+        let DeliveryPermit { journey, address, country_traits: traits, profile, .. } = permit;
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let destination = self
             .kind
             .and_then(|kind| destination::from_address(kind, address, traits, settings.default_country.as_deref()));
-        let mut contact = ContactIntent { category: *category, purpose: None, topic: topic.clone() };
+        let mut contact = permit.contact();
         // A message to a third party counts as transactional for the customer, but its recipient may have opted out of
-        // the journey's category or topic.
+        // the journey's category, topic or purpose.
         if !permit.is_to_customer()
             && let Some(journey) =
                 self.definitions(permit).as_ref().and_then(|definitions| definitions.journeys.get(journey))
         {
             contact.category = journey.category;
             contact.topic.clone_from(&journey.topic);
+            contact.purpose.clone_from(&journey.purpose);
         }
         ScreeningInput {
             journey: (!self.is_clock_stepped).then(|| journey.clone()),

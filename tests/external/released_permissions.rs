@@ -1,0 +1,102 @@
+//! The opt-outs and the documents that the release in `BATON_RELEASED` has stored protect recipients after an upgrade.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use baton_local_cluster::{LocalCluster, LocalClusterConfig};
+use baton_wire::pb::v1 as pb;
+use serde_json::{Value, json};
+use tests::caller::TestCaller;
+use tests::curl::{curl, public_address};
+use tests::events::{identify, track};
+use tests::fake_http::{FakeHttpServer, FakeResponse};
+use tests::waiting::{eventually, now};
+
+use crate::Skipped;
+use crate::released_binary::Launcher;
+
+const PUBLIC: &str = "https://shop.example";
+
+/// The release accepts a template whose copy would carry the customer's own link.
+const DOCUMENTS: &str = "
+{kind: Topic, id: offers, default: subscribed}
+---
+{kind: Purpose, id: ads, legal_basis: consent}
+---
+{kind: Channel, id: email, type: email, providers: [out]}
+---
+{kind: Template, id: offer, subject: Offer, text: '{{ unsubscribe_url }}', cc: boss@example.org}
+---
+{kind: Journey, id: offer, category: marketing, topic: offers, purpose: ads, entry: {event: Offer},
+  steps: [{id: send, message: {channel: email, template: offer}}]}";
+
+const WITHOUT_COPY: &str = "{kind: Template, id: offer, subject: Offer, text: '{{ unsubscribe_url }}'}";
+
+pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
+    let launcher = Launcher::new("")?;
+    let received: Arc<Mutex<Vec<Value>>> = Arc::default();
+    let messages = Arc::clone(&received);
+    let provider = FakeHttpServer::start(move |request| {
+        let mut body: Value = serde_json::from_slice(&request.body).unwrap();
+        messages.lock().unwrap().push(body["data"]["message"].take());
+        FakeResponse::default()
+    })
+    .await;
+    let mut config = LocalClusterConfig::new(launcher.path(), 1);
+    config.every_node.settings = format!(
+        "telemetry.json = true
+        public = {{listen = '127.0.0.1:0', url = '{PUBLIC}'}}
+        delivery.providers.out = {{type = 'webhook', url = '{}', secret = 'whsec_{}'}}",
+        provider.origin(),
+        "eHh4".repeat(8)
+    )
+    .parse()
+    .unwrap();
+    let mut cluster = LocalCluster::start(config).await.unwrap();
+    let operator = TestCaller::new(cluster.node(1).endpoint());
+    operator.apply(DOCUMENTS).await;
+    let consent = |id, status| track(id, status, "Consent Changed", &json!({"purpose": "ads", "status": status}));
+    for (id, mailbox) in [("ada", "home"), ("ben", "home"), ("cleo", "cleo")] {
+        let traits = identify(id, "traits", &json!({"email": format!("{mailbox}@example.org")}));
+        operator.client().ingest(vec![traits, consent(id, "granted")]).await;
+    }
+    operator.client().ingest(vec![consent("ada", "denied")]).await;
+    operator.run("event send cleo Offer").await;
+    let next_message = async || eventually("a message", async || received.lock().unwrap().pop()).await;
+    let origin = format!("http://{}", public_address(cluster.node(1).log()));
+    let link = next_message().await["text"].as_str().unwrap().trim().replace(PUBLIC, &origin);
+    assert_eq!(curl(&[&link, "--data", "List-Unsubscribe=One-Click"], b"").await.status, 200);
+    assert_eq!(permission(&operator, "ben").await.purposes, ["ads"]);
+
+    launcher.upgrade(1);
+    cluster.node_mut(1).restart().await.unwrap();
+    cluster.wait_until_ready(Duration::from_mins(1)).await.unwrap();
+    eventually("the withdrawal is listed", async || {
+        permission(&operator, "ben").await.purposes.is_empty().then_some(())
+    })
+    .await;
+    let is_reversed = async || {
+        let properties = json!({"topic": "offers", "status": "subscribed"});
+        operator.client().ingest(vec![track("cleo", &now().to_string(), "Subscription Changed", &properties)]).await;
+        permission(&operator, "cleo").await.topics.pop()
+    };
+    eventually("the unsubscribe has its author", is_reversed).await;
+
+    operator.run("event send cleo Offer").await;
+    let names_copies = async || {
+        let (Ok(health) | Err(health)) = operator.try_run("cluster health").await;
+        health.contains("its reader can unsubscribe them").then_some(())
+    };
+    eventually("health says why the message waits", names_copies).await;
+    assert!(received.lock().unwrap().is_empty());
+    operator.apply(WITHOUT_COPY).await;
+    let message = next_message().await;
+    assert!(!message.to_string().contains("boss@example.org"), "{message}");
+    Ok("a withdrawal reaches the address, and a message waits until it has no copy".to_owned())
+}
+
+async fn permission(operator: &TestCaller, id: &str) -> pb::Permission {
+    let request = pb::GetCustomerRequest { customer_id: id.to_owned(), ..Default::default() };
+    let customer = operator.client().ask(request, async |node, request| node.customers().get(request).await).await;
+    customer.unwrap().permissions.remove(0)
+}
