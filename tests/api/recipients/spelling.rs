@@ -63,8 +63,11 @@ async fn a_reused_id_is_rejected_for_an_opt_out_but_not_for_a_retry_after_a_merg
     let shop = RecipientFixture::start("").await;
     let with_id = |id: &str, event| pb::Event { message_id: id.to_owned(), ..event };
     shop.ingest([with_id("choice", subscription("ada", "offers", "subscribed"))]).await;
-    let opt_out = with_id("choice", subscription("ada", "offers", "unsubscribed"));
-    assert!(matches!(shop.client.ingest(vec![opt_out]).await[..], [Answer::Rejected { .. }]));
+    shop.ingest([with_id("no", subscription("ada", "offers", "unsubscribed"))]).await;
+    for (id, topic) in [("choice", "offers"), ("no", "*")] {
+        let opt_out = with_id(id, subscription("ada", topic, "unsubscribed"));
+        assert!(matches!(shop.client.ingest(vec![opt_out]).await[..], [Answer::Rejected { .. }]), "{id}");
+    }
 
     let events = [("ada", "Ordered"), ("ben", "Viewed")].map(|(id, name)| with_id("1", event(id, name, &json!({}))));
     shop.ingest(events.clone()).await;

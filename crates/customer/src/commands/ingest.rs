@@ -142,10 +142,12 @@ pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReaso
     }))
 }
 
-/// Whether two events with the same id may be one. An opt-out is never a repetition of its opt-in.
+/// Whether two events with the same id may be one. An opt-out is never a repetition of another statement.
 fn is_same_occurrence(known: &StoredEvent, event: &Event) -> bool {
+    let is_same =
+        |name| is_spelt_alike(known.properties.text(name).unwrap_or(""), event.properties.text(name).unwrap_or(""));
     is_spelt_alike(known.name.as_str(), event.name.as_str())
-        && (!profile::is_statement(event) || known.properties.text("status") == event.properties.text("status"))
+        && (!profile::is_statement(event) || ["status", "topic", "purpose"].into_iter().all(is_same))
 }
 
 /// The journey that the event is to start, if any. Refuses the event if that journey has no API entry.
