@@ -47,7 +47,7 @@ pub struct MergeBenchmark {
 impl MergeBenchmark {
     /// Prints the rate of merges, and four ratios.
     pub async fn run(&self, binary: &Path) -> anyhow::Result<()> {
-        let mut merged = MeasuredNode::start_with(binary, BASE, "cluster.merge = 'on'").await?;
+        let mut merged = MeasuredNode::start_with(binary, BASE, "").await?;
         let mut plain = MeasuredNode::start_with(self.before.as_deref().unwrap_or(binary), BASE, "").await?;
         self.populate(&mut merged, &plain).await?;
         merged.restart().await?;

@@ -77,15 +77,18 @@ async fn segment_spec_payloads_are_imported() {
     };
     let payloads: Vec<Value> = payloads.lines().map(payload).collect();
 
-    let mut histories = BTreeMap::<&str, BTreeSet<String>>::new();
+    let mut histories = BTreeMap::<String, BTreeSet<String>>::new();
     for payload in &payloads {
-        if let Some(customer) = ["userId", "user_id", "anonymousId"].iter().find_map(|name| payload[*name].as_str()) {
+        let user = ["userId", "user_id"].iter().find_map(|name| payload[*name].as_str().map(str::to_owned));
+        if let Some(customer) = user.or_else(|| Some(format!("anonymous:{}", payload["anonymousId"].as_str()?))) {
             histories.entry(customer).or_default().insert(payload.to_string());
         }
     }
 
     let node = NodeProcess::start().await;
     let directory = tempfile::tempdir().unwrap();
+    // Merges would add to the timelines.
+    node.command(&["cluster", "settings", "--merge", "paused"]).await;
     let file = directory.path().join("payloads.jsonl");
     std::fs::write(&file, payloads.iter().fold(String::new(), |text, payload| format!("{text}{payload}\n"))).unwrap();
     let summary = parse_report(&node.command(&["event", "import", file.to_str().unwrap()]).await, 6);
@@ -96,7 +99,7 @@ async fn segment_spec_payloads_are_imported() {
         "{summary}"
     );
     for (customer, calls) in histories {
-        let entries = read_timeline(node.connection(), customer).await.entries;
+        let entries = read_timeline(node.connection(), &customer).await.entries;
         assert_eq!(entries.len(), calls.len(), "{customer}: {entries:?}");
     }
 }

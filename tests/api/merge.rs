@@ -70,7 +70,7 @@ steps: [{id: tell, message: {channel: app, template: news}}]
 
 /// A cluster of four shards on Monday that merges visitors.
 async fn start() -> CustomerFixture {
-    let fixture = CustomerFixture::configured(4, MONDAY, "cluster.merge = 'on'").await;
+    let fixture = CustomerFixture::configured(4, MONDAY, "").await;
     apply(&fixture.node, &format!("{DOCUMENTS}{MORE_DOCUMENTS}")).await;
     fixture
 }

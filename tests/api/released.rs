@@ -432,9 +432,11 @@ async fn a_contact_imported_in_format_9_is_recognised_as_a_subscriber() {
     let node = NodeProcess::open(unpacked(9)).await;
     let operator = TestCaller::new(node.endpoint().to_owned());
     operator.run("event send account --trait email=kept@example.com --trait email_verified=true").await;
-    let merged =
-        eventually("it is indexed", async || operator.try_run("customer merge --subscribers").await.ok()).await;
-    assert!(merged.contains("kept@example.com") && merged.contains("merged 1 of 1"), "{merged}");
+    let is_merged = async || {
+        let customer = json_output(&node, &["customer", "get", "kept@example.com"]).await;
+        (customer["customer_id"] == "account").then_some(())
+    };
+    eventually("the merge", is_merged).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

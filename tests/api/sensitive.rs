@@ -75,7 +75,6 @@ async fn a_code_is_delivered_but_neither_shown_nor_kept() {
     );
     let mut node = NodeProcess::start_with(&format!("[clock]\ntest_start = '2026-03-02T09:00:00Z'\n{settings}")).await;
     operator(&node).apply(DOCUMENTS).await;
-    operator(&node).run("cluster settings --merge on").await;
     for customer in ["ada-old", "bob"] {
         let sent =
             node.command(&["event", "send", customer, "Login Requested", "--property", &format!("code={CODE}")]).await;

@@ -87,7 +87,6 @@ async fn a_key_stays_valid_under_both_ids_of_a_merged_customer() {
     let node = start().await;
     let old = delivered(&node, "ada-old", 1).await;
     let _ = delivered(&node, "ada", 2).await;
-    caller(&node).run("cluster settings --merge on").await;
     caller(&node).run("customer merge ada-old ada --reason duplicate").await;
     for customer in ["ada-old", "ada"] {
         let rerun = caller(&node).run(&format!("message send {customer} receipt --idempotency-key 1")).await;

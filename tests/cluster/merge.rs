@@ -5,7 +5,7 @@ use std::time::Duration;
 use baton_client::{Answer, Client};
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
-use tests::caller::TestCaller;
+
 use tests::events::{identify, track};
 use tests::waiting::eventually;
 
@@ -27,7 +27,6 @@ const PEOPLE: usize = 60;
 #[tokio::test(flavor = "multi_thread")]
 async fn no_event_or_enrolment_is_lost_or_doubled_when_nodes_are_killed_during_merges() {
     let mut fixture = ClusterFixture::start().await;
-    TestCaller::new(fixture.cluster.node(1).endpoint()).run("cluster settings --merge on").await;
     fixture.publish("patient.yaml", DOCUMENTS.to_owned()).await;
     let client = fixture.client.clone();
     for node in 1..=3 {

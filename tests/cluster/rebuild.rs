@@ -85,7 +85,6 @@ impl Disaster {
         let intact = (0..SHARDS).find(|shard| !lost_shards.contains(shard)).unwrap();
         let merges = [[0, intact], [intact, 0]].map(|shards| shards.map(|shard| fixture.new_customer_on(shard)));
         operator.until_settled().await;
-        operator.run("cluster settings --merge on").await;
         for customer in merges.as_flattened().iter().chain([&kept, &erased]) {
             operator.run(&format!("event send {customer} --trait plan=gold")).await;
             eventually("the survivor has it", async || {

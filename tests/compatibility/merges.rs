@@ -65,12 +65,8 @@ fn aliases_steps_and_requests_match_golden_bytes() {
         CrossCustomerTask::Seal(claim),
     ];
     let requests = tasks.map(|task| CrossCustomerRequest { customer: id.clone(), other: other.clone(), task }).to_vec();
-    let settings = MergeSettings {
-        subscribers: baton_model::identity::SubscriberMerging::Off,
-        mode: MergeMode::Paused,
-        blocked_ids: vec!["kiosk".to_owned()],
-        was_never_off: false,
-    };
+    let settings =
+        MergeSettings { mode: MergeMode::Paused, blocked_ids: vec!["kiosk".to_owned()], was_never_off: false };
 
     let sections = StoredSections { identity: identity.clone(), ..StoredSections::default() };
     let customer = Customer::restore(id.clone(), StoredCustomer { sections, ..StoredCustomer::default() });

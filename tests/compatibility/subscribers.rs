@@ -2,7 +2,7 @@
 
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, Customer, StoredCustomer, StoredSections};
 use baton_model::history::InputNumber;
-use baton_model::identity::{IdentityStatus, MergeSettings, SubscriberMerging};
+use baton_model::identity::{IdentityStatus, MergeSettings};
 use baton_model::permission::{Preference, StatementBasis};
 use baton_model::profile::{Consent, Profile, StatedFact};
 use baton_model::text_id::CustomerId;
@@ -23,11 +23,12 @@ fn rows_about_subscribers_match_golden_bytes() {
         at,
     };
     let request = CrossCustomerRequest { other: customer.clone(), customer, task };
-    let settings = MergeSettings { subscribers: SubscriberMerging::On, ..MergeSettings::default() };
+
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let erased = vec![SuppressionChange::MarkErased(ListKey(9))];
     let (mut rows, _) = suppression_list::apply(&*stored(&directories[0], "addresses-1.txt"), erased, at).unwrap();
-    rows.extend([merges::request_write(&request), merges::settings_write(&settings)]);
+    // The merge settings of that layout are only read.
+    rows.extend([merges::request_write(&request), crate::row("5a0000 03010000")]);
 
     let (known, mut decision) = full_customer();
     let mut profile = Profile { identity: IdentityStatus::Provisional, ..Profile::default() };
@@ -43,6 +44,6 @@ fn rows_about_subscribers_match_golden_bytes() {
     let stored = stored(&directories[1], "subscribers-1.txt");
     assert_eq!(merges::requests(&*stored).unwrap(), [request]);
     assert_eq!(profile_of(&*stored, known.id()).unwrap(), profile);
-    assert_eq!(merges::settings(&*stored).unwrap(), settings);
+    assert_eq!(merges::settings(&*stored).unwrap(), MergeSettings::default());
     assert!(suppression_list::record(&*stored, ListKey(9)).unwrap().unwrap().is_erased);
 }

@@ -133,6 +133,7 @@ const CASES: &[Case] = &[
     ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
     ("last_release::rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
     ("last_release::stored_opt_outs_protect_addresses", || Box::pin(released_permissions::they_protect_recipients())),
+    ("last_release::only_proven_claims_are_merged", || Box::pin(released_permissions::merging_begins())),
     ("last_release::a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
     ("last_release::a_node_refuses_to_run_beside_nodes_of_format_9", || {
         Box::pin(released_in_format_9::one_upgraded_node_refuses())

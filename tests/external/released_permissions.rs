@@ -1,4 +1,4 @@
-//! The opt-outs and the documents that the release in `BATON_RELEASED` has stored protect recipients after an upgrade.
+//! What an upgrade makes of the opt-outs, claims and documents that the release in `BATON_RELEASED` has stored.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -32,9 +32,12 @@ const DOCUMENTS: &str = "
 
 const WITHOUT_COPY: &str = "{kind: Template, id: offer, subject: Offer, text: '{{ unsubscribe_url }}'}";
 
-pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
-    let launcher = Launcher::new("")?;
-    let received: Arc<Mutex<Vec<Value>>> = Arc::default();
+/// The messages that a provider has received.
+type Received = Arc<Mutex<Vec<Value>>>;
+
+/// Starts a node of the release with default settings, and its provider.
+async fn start(launcher: &Launcher) -> (LocalCluster, Received, FakeHttpServer) {
+    let received = Received::default();
     let messages = Arc::clone(&received);
     let provider = FakeHttpServer::start(move |request| {
         let mut body: Value = serde_json::from_slice(&request.body).unwrap();
@@ -52,7 +55,49 @@ pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
     )
     .parse()
     .unwrap();
-    let mut cluster = LocalCluster::start(config).await.unwrap();
+    (LocalCluster::start(config).await.unwrap(), received, provider)
+}
+
+async fn upgrade(launcher: &Launcher, cluster: &mut LocalCluster) {
+    launcher.upgrade(1);
+    cluster.node_mut(1).restart().await.unwrap();
+    cluster.wait_until_ready(Duration::from_mins(1)).await.unwrap();
+}
+
+pub(crate) async fn merging_begins() -> Result<String, Skipped> {
+    let launcher = Launcher::new("")?;
+    let (mut cluster, ..) = start(&launcher).await;
+    let operator = TestCaller::new(cluster.node(1).endpoint());
+    operator.apply(DOCUMENTS).await;
+    let opt_out = json!({"topic": "offers", "status": "unsubscribed"});
+    for (id, is_verified) in [("ada", json!(true)), ("ben", Value::Null)] {
+        let email = format!("{id}@example.org");
+        let import = json!({"contacts": [{"email": email, "subscribed": true}], "name": "list.csv", "by": "sam"});
+        assert_eq!(operator.post("/baton.v1.ContactService/Import", &import.to_string()).await.status, 200);
+        let traits = json!({"email": email, "email_verified": is_verified});
+        operator.client().ingest(vec![identify(id, "traits", &traits)]).await;
+    }
+    operator.client().ingest(["v1", "v2"].map(|id| track(id, "no", "Subscription Changed", &opt_out)).into()).await;
+    operator.run("customer erase v2 --reason asked").await;
+
+    upgrade(&launcher, &mut cluster).await;
+    let until_merged = async |alias, primary: &str| {
+        eventually("the merge", async || customer(&operator, alias).await.filter(|it| it.customer_id == primary)).await
+    };
+    until_merged("ada@example.org", "ada").await;
+    let pairs = operator.run("customer merge --subscribers --dry-run").await;
+    assert!(pairs.contains("ben@example.org") && pairs.contains("would merge 0 of 0"), "{pairs}");
+
+    // A visitor inherits what their plain id has said.
+    operator.run("event send cleo --anonymous-id v1 --trait name=Cleo").await;
+    assert_eq!(until_merged("anonymous:v1", "cleo").await.subscriptions[0].value, "unsubscribed");
+    assert!(operator.try_run("event send anonymous:v2 Viewed").await.unwrap_err().contains("erased"));
+    Ok("only the proven pair is merged".to_owned())
+}
+
+pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
+    let launcher = Launcher::new("")?;
+    let (mut cluster, received, _provider) = start(&launcher).await;
     let operator = TestCaller::new(cluster.node(1).endpoint());
     operator.apply(DOCUMENTS).await;
     let consent = |id, status| track(id, status, "Consent Changed", &json!({"purpose": "ads", "status": status}));
@@ -68,9 +113,7 @@ pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
     assert_eq!(curl(&[&link, "--data", "List-Unsubscribe=One-Click"], b"").await.status, 200);
     assert_eq!(permission(&operator, "ben").await.purposes, ["ads"]);
 
-    launcher.upgrade(1);
-    cluster.node_mut(1).restart().await.unwrap();
-    cluster.wait_until_ready(Duration::from_mins(1)).await.unwrap();
+    upgrade(&launcher, &mut cluster).await;
     eventually("the withdrawal is listed", async || {
         permission(&operator, "ben").await.purposes.is_empty().then_some(())
     })
@@ -95,8 +138,11 @@ pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
     Ok("a withdrawal reaches the address, and a message waits until it has no copy".to_owned())
 }
 
-async fn permission(operator: &TestCaller, id: &str) -> pb::Permission {
+async fn customer(operator: &TestCaller, id: &str) -> Option<pb::Customer> {
     let request = pb::GetCustomerRequest { customer_id: id.to_owned(), ..Default::default() };
-    let customer = operator.client().ask(request, async |node, request| node.customers().get(request).await).await;
-    customer.unwrap().permissions.remove(0)
+    operator.client().ask(request, async |node, request| node.customers().get(request).await).await.ok()
+}
+
+async fn permission(operator: &TestCaller, id: &str) -> pb::Permission {
+    customer(operator, id).await.unwrap().permissions.remove(0)
 }

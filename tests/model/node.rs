@@ -215,7 +215,7 @@ impl Process {
         let settings = format!(
             "telemetry.json = true
              clock.test_start = '{now}'
-             cluster = {{merge = 'on', merge_subscribers = 'on', await_restore = true}}
+             cluster = {{ await_restore = true}}
              storage.background_nice = 0
              archive = {{location = '{files}/archive-{number}', interval_seconds = 1}}
              public = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}

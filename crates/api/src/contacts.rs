@@ -1,6 +1,7 @@
 //! `baton.v1.ContactService`. The node that takes the call records the opt-outs and finds each contact's customer. The
 //! leaders of the shards then [update] those customers.
 
+mod earlier_pairs;
 mod matching;
 mod opt_outs;
 mod request;

@@ -47,6 +47,7 @@ use tokio::sync::Mutex;
 use tokio::sync::mpsc::Receiver;
 
 use crate::approvals::ApprovalService;
+use crate::contacts::ContactService;
 use crate::customers::CustomerService;
 use crate::customers::merging::requests::Merger;
 use crate::events::LocalEvents;
@@ -141,6 +142,7 @@ impl NodeApi {
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(EarlierErasures { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(EarlierOptOuts { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
+            Arc::new(ContactService(self.customers(port))).earlier_pairs_job(),
             FanOutRunner::job(self.fan_outs(), self.internal_client()),
             Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
             Job::continuous("embeddings", &self.embeddings, EmbeddingsEndpoint::keep_checking),

@@ -26,18 +26,14 @@ impl StoredSettings {
     pub(crate) fn for_manifest(settings: &admin::Settings) -> Self {
         let Self(mut all) = Self::new(settings);
         let of_erasures = ["erase_deadline_ms", "visitor_retention_ms", "silent_retention_ms"];
-        for name in
-            ["shard_count", "test_clock", "merge_subscribers", "merge_blocked_ids"].into_iter().chain(of_erasures)
-        {
+        for name in ["shard_count", "test_clock", "merge_blocked_ids"].into_iter().chain(of_erasures) {
             all.remove(name);
         }
         Self(all)
     }
 
     /// The request that gives `target` these settings, or `None` if it has them. It has only those that differ.
-    pub fn changes(mut self, target: &admin::Settings) -> Option<admin::SetSettingsRequest> {
-        // Stored manifests can omit this setting if it is `off`.
-        self.0.entry("merge").or_insert_with(|| "off".into());
+    pub fn changes(self, target: &admin::Settings) -> Option<admin::SetSettingsRequest> {
         let Self(current) = Self::new(target);
         let changed = |name: &str| self.0.get(name).filter(|value| current.get(name) != Some(*value));
         let text = |name| changed(name)?.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
@@ -52,8 +48,8 @@ impl StoredSettings {
             history_days: count("history_retention_ms", DAY_MS),
             records_days: count("records_retention_ms", DAY_MS),
             erase_days: count("erase_deadline_ms", DAY_MS).filter(|days| *days > 0),
-            merge: text("merge"),
-            merge_subscribers: text("merge_subscribers"),
+            // Only a backup from before data format 11 can have merging off.
+            merge: text("merge").filter(|mode| mode != "off"),
             merge_blocked_ids: list("merge_blocked_ids"),
             visitor_days: count("visitor_retention_ms", DAY_MS),
             silent_days: count("silent_retention_ms", DAY_MS),
@@ -72,7 +68,7 @@ mod tests {
             shard_count: 4,
             history_retention_ms: 5 * DAY_MS,
             silent_retention_ms: 700 * DAY_MS,
-            merge: "off".to_owned(),
+            merge: "paused".to_owned(),
             ..Default::default()
         };
         assert_eq!(StoredSettings::new(&old).changes(&admin::Settings { shard_count: 1, ..old.clone() }), None);
@@ -80,10 +76,12 @@ mod tests {
         let new =
             admin::Settings { merge: "on".to_owned(), merge_blocked_ids: vec!["a".to_owned()], ..Default::default() };
         let of_manifest =
-            admin::SetSettingsRequest { history_days: Some(5), merge: Some("off".to_owned()), ..Default::default() };
+            admin::SetSettingsRequest { history_days: Some(5), merge: Some("paused".to_owned()), ..Default::default() };
         assert_eq!(StoredSettings::for_manifest(&old).changes(&new).as_ref(), Some(&of_manifest));
         let all =
             admin::SetSettingsRequest { silent_days: Some(700), merge_blocked_ids: Some(String::new()), ..of_manifest };
         assert_eq!(StoredSettings::new(&old).changes(&new), Some(all));
+        let unmerged = admin::Settings { merge: "off".to_owned(), ..new.clone() };
+        assert_eq!(StoredSettings::new(&unmerged).changes(&new), None);
     }
 }

@@ -54,7 +54,7 @@ use std::time::Duration;
 
 use baton_actors::ActorsConfig;
 use baton_model::format::DataFormat;
-use baton_model::identity::{MergeMode, SubscriberMerging};
+use baton_model::identity::MergeMode;
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
@@ -125,10 +125,8 @@ pub struct ClusterConfig {
     pub history_days: u32,
     /// How long decision records are kept.
     pub records_days: u32,
-    /// Whether `identify` and `alias` events merge visitors into known customers.
+    /// Whether events merge visitors and subscribers into known customers.
     pub merge: MergeMode,
-    /// Whether a provisional customer is merged into the customer who claims their address.
-    pub merge_subscribers: SubscriberMerging,
     /// The newest data format that this node agrees to. A lower value keeps the cluster's format unchanged after an
     /// upgrade, so that the upgrade can be rolled back.
     pub format_max: u32,
@@ -153,8 +151,7 @@ impl Default for ClusterConfig {
             dedup_days: 7,
             history_days: 400,
             records_days: 90,
-            merge: MergeMode::Off,
-            merge_subscribers: SubscriberMerging::Off,
+            merge: MergeMode::On,
             format_max: DataFormat::NEWEST.0,
         }
     }

@@ -12,7 +12,7 @@ use baton_consensus::group::groups::RaftGroups;
 use baton_customer::DecisionSettings;
 use baton_model::capabilities::Capabilities;
 use baton_model::format::DataFormat;
-use baton_model::identity::{MergeMode, SubscriberMerging};
+use baton_model::identity::MergeMode;
 use baton_model::ids::ShardId;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::span::CalendarSpan;
@@ -181,19 +181,14 @@ pub async fn warn_about_ignored_settings(system: Arc<SystemGroup>, configured: C
     else {
         return;
     };
-    let merge = (![MergeMode::Off, known.merge.mode].contains(&configured.merge)).then(|| IgnoredSetting {
+    let merge = (![MergeMode::On, known.merge.mode].contains(&configured.merge)).then(|| IgnoredSetting {
         setting: "cluster.merge",
         configured: configured.merge.to_string(),
         cluster: known.merge.mode.to_string(),
     });
-    let is_ignored = ![SubscriberMerging::Off, known.merge.subscribers].contains(&configured.merge_subscribers);
-    let subscribers = is_ignored.then(|| IgnoredSetting {
-        setting: "cluster.merge_subscribers",
-        configured: configured.merge_subscribers.name().to_owned(),
-        cluster: known.merge.subscribers.name().to_owned(),
-    });
+
     for IgnoredSetting { setting, configured, cluster } in
-        known.cluster.iter().flat_map(|cluster| ignored_settings(&configured, cluster)).chain(merge).chain(subscribers)
+        known.cluster.iter().flat_map(|cluster| ignored_settings(&configured, cluster)).chain(merge)
     {
         tracing::warn!(
             setting,

@@ -310,7 +310,7 @@ impl HistoryReplayer {
         self.settings.trigger_max_age = if is_late { SignedDuration::ZERO } else { SignedDuration::MAX };
         let has_claimed =
             claim::visitor_in(&event).is_some_and(|visitor| self.original.claims.contains(&(self.at, visitor)));
-        self.settings.merge.mode = if has_claimed { MergeMode::On } else { MergeMode::Off };
+        self.settings.merge.mode = if has_claimed { MergeMode::On } else { MergeMode::Paused };
         CustomerCommand::Ingest(Box::new(event))
     }
 

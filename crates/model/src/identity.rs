@@ -77,31 +77,14 @@ impl IdentityStatus {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MergeMode {
-    /// An anonymous id is an ordinary customer id.
+    /// An anonymous id is an ordinary customer id. Only a cluster with data format 10 can still have this mode.
     #[default]
+    #[serde(skip_deserializing)]
     Off,
-    /// Visitors have their own ids, and `identify` and `alias` merge them.
+    /// `identify` and `alias` merge visitors, and a proven claim merges a subscriber.
     On,
     /// Visitors have their own ids, but no event starts a merge.
     Paused,
-}
-
-/// Whether a provisional customer is merged into the customer who claims their address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum SubscriberMerging {
-    /// They stay two customers.
-    #[default]
-    Off,
-    /// They become one.
-    On,
-}
-
-impl SubscriberMerging {
-    /// Returns the value of the setting.
-    pub fn name(self) -> &'static str {
-        if self == Self::On { "on" } else { "off" }
-    }
 }
 
 /// The cluster-wide settings for merging.
@@ -109,8 +92,7 @@ impl SubscriberMerging {
 pub struct MergeSettings {
     /// Whether events merge customers.
     pub mode: MergeMode,
-    /// Whether provisional customers are merged.
-    pub subscribers: SubscriberMerging,
+
     /// Ids that are never merged, in addition to the built-in placeholders.
     pub blocked_ids: Vec<String>,
     /// Merging has never been off, so no visitor was stored under an id without [`VISITOR_PREFIX`].
@@ -118,11 +100,6 @@ pub struct MergeSettings {
 }
 
 impl MergeSettings {
-    /// Returns whether either kind of merging has been turned on.
-    pub fn is_enabled(&self) -> bool {
-        self.mode != MergeMode::Off || self.subscribers == SubscriberMerging::On
-    }
-
     /// Returns whether the id is probably shared by many people. Case and quotes do not matter.
     pub fn is_blocked(&self, id: &CustomerId) -> bool {
         let plain = |id: &str| {
@@ -188,7 +165,7 @@ impl fmt::Display for MergeMode {
 
 /// A text is not the name of a [`MergeMode`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("invalid value `{text}`: expected `on`, `off` or `paused`")]
+#[error("invalid value `{text}`: expected `on` or `paused`")]
 pub struct UnknownMergeMode {
     text: String,
 }
@@ -197,7 +174,7 @@ impl FromStr for MergeMode {
     type Err = UnknownMergeMode;
 
     fn from_str(text: &str) -> Result<Self, UnknownMergeMode> {
-        let known = [Self::Off, Self::On, Self::Paused].into_iter().find(|mode| mode.to_string() == text);
+        let known = [Self::On, Self::Paused].into_iter().find(|mode| mode.to_string() == text);
         known.ok_or_else(|| UnknownMergeMode { text: text.to_owned() })
     }
 }

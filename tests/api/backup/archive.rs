@@ -18,7 +18,7 @@ async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() 
     let encrypted = format!("recipients = ['{}']", RECIPIENTS[0]);
     let mut old = archiving(directory.path(), &encrypted).await;
     for command in [
-        "cluster settings --history-days 99 --silent-days 700 --erase-days 3 --merge on --merge-blocked-ids kiosk",
+        "cluster settings --history-days 99 --silent-days 700 --erase-days 3 --merge paused --merge-blocked-ids kiosk",
         "key create leaked --role ingest",
         "key create nightly --role backup",
         "key revoke leaked",

@@ -40,7 +40,7 @@ async fn a_plain_backup_is_restored_like_an_archive() {
     for command in [
         "key create shop --role ingest",
         "key create leaked --role ingest",
-        "cluster settings --history-days 99 --merge on --merge-blocked-ids kiosk",
+        "cluster settings --history-days 99 --merge paused --merge-blocked-ids kiosk",
         &format!("backup {backups} --recipient {}", RECIPIENTS[0]),
         "cluster split --to-count 3 --wait",
         &format!("backup {backups} --supplement"),

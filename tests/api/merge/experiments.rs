@@ -41,7 +41,7 @@ fn all(prefix: &str, name: &str) -> Vec<pb::Event> {
 }
 
 async fn start_twice(event: &str) -> CustomerFixture {
-    let fixture = CustomerFixture::configured(2, MONDAY, "cluster.merge = 'on'").await;
+    let fixture = CustomerFixture::configured(2, MONDAY, "").await;
     apply(&fixture.node, DOCUMENTS).await;
     fixture.ingest([all("c", event), all("anonymous:v", event)].concat()).await;
     fixture

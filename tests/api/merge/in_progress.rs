@@ -57,7 +57,6 @@ async fn sign_in_during(answers: &[ScriptedResponse]) -> (TestSinks, NodeProcess
     let node = NodeProcess::start_with(&sinks.sections("app")).await;
     let caller = TestCaller::new(node.endpoint().to_owned());
     caller.until_settled().await;
-    caller.run("cluster settings --merge on").await;
     apply(&node, DOCUMENTS).await;
     accepted(node.connection(), vec![with_email(VISITOR, "ada@example.org"), did(VISITOR, "Joined")]).await;
     let receipts = sinks.webhook.receipts();

@@ -6,7 +6,7 @@ use tests::forensics::files_with;
 use tests::waiting::eventually;
 
 use super::{VISITOR, aliases, check, sign_in, start};
-use crate::erasure::{CustomerFixture, MONDAY, did, subscription, text, with_default_email};
+use crate::erasure::{CustomerFixture, did, subscription, text, with_default_email};
 use crate::harness::track;
 
 async fn until_gone(fixture: &CustomerFixture, ids: &[&str]) {
@@ -90,11 +90,4 @@ async fn only_the_customers_own_activity_counts_and_opt_outs_outlast_an_expiry()
     fixture.advance("2026-05-01T09:00:00Z").await;
     assert!(fixture.exists("ada").await);
     check(&fixture).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_retention_of_visitors_warns_while_merging_is_off() {
-    let fixture = CustomerFixture::configured(1, MONDAY, "").await;
-    assert!(fixture.run("cluster settings --visitor-days 30").await.contains("warning: visitor_days has no effect"));
-    assert!(!fixture.run("cluster settings --merge on").await.contains("warning"));
 }

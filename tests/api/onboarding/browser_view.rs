@@ -46,7 +46,6 @@ async fn the_link_shows_the_email_as_it_was_sent_until_an_erasure() {
     assert_eq!(link(part(&shown, "html"), "view").unwrap(), format!("{URL}/view/test"));
 
     shop.caller.run("event send ben-2 --trait plan=pro").await;
-    shop.caller.run("cluster settings --merge on").await;
     shop.caller.run("customer merge ben ben-2 --reason same").await;
     assert!(shop.visit(ben, &[]).await.body.contains("Hello Ben"));
     for (customer, link) in [("ada", ada), ("ben-2", ben)] {

@@ -274,7 +274,6 @@ async fn an_erased_person_who_writes_is_not_imported_again() {
     relay.receive("ada@example.org", "", "Thanks").await;
     assert!(import().await.contains("a customer with this address was erased"));
 
-    caller.run("cluster settings --merge-subscribers on").await;
     let with_id = request
         .replace("\"subscribed\"", r#""customer_id":"ada","traits_json":"{\"email_verified\":true}","subscribed""#);
     for _ in 0..2 {

@@ -196,7 +196,7 @@ async fn an_imported_opt_out_of_an_erased_person_applies_without_their_address()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_with_new_ids_takes_an_erased_person_only_after_they_have_returned() {
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let shop = RecipientFixture::start(FORM).await;
     shop.ingest([traits("crm-ben", &json!({"plan": "pro"}))]).await;
     for name in ["ada", "ben"] {
         shop.join(name).await;

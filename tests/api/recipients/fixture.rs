@@ -58,7 +58,7 @@ pub(super) struct RecipientFixture {
 impl RecipientFixture {
     /// The events `offer-CHANNEL` and `receipt-CHANNEL` each send one message, which begins with their property `mark`.
     pub async fn start(documents: &str) -> Self {
-        Self::with_settings("cluster.merge = 'on'", documents).await
+        Self::with_settings("", documents).await
     }
 
     pub async fn with_settings(settings: &str, documents: &str) -> Self {

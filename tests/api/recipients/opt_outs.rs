@@ -124,23 +124,6 @@ async fn an_offer_with_an_unknown_outcome_is_retried_only_with_the_primarys_cons
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn turning_merging_on_keeps_the_opt_outs_and_erasures_of_visitors() {
-    let shop = RecipientFixture::with_settings("", "").await;
-    shop.ingest(["v1", "v2", "v3"].map(|visitor| subscription(visitor, "offers", "unsubscribed"))).await;
-    shop.operator.run("customer erase v3 --reason asked").await;
-    shop.operator.run("cluster settings --merge on").await;
-
-    for (visitor, offers) in [("anonymous:v1", 0), ("anonymous:new", 1)] {
-        shop.ingest([traits(visitor, &json!({"email": "visitor@example.org"})), consent(visitor, "granted")]).await;
-        assert_eq!(shop.trigger(visitor, "offer-email").await.len(), offers, "{visitor}");
-    }
-    shop.join("ada").await;
-    shop.sign_in("ada", "v2").await;
-    assert!(shop.trigger("ada", "offer-email").await.is_empty());
-    assert!(shop.operator.try_run("event send anonymous:v3 Viewed").await.unwrap_err().contains("erased"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_lookup_finds_a_number_as_the_list_matches_it() {
     let shop = RecipientFixture::start("").await;
     shop.ingest(

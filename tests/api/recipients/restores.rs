@@ -238,8 +238,7 @@ async fn a_rehearsal_sends_and_archives_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_erasure_during_the_catch_up_covers_a_visitor_whose_sign_in_is_only_stored() {
     let archive = tempfile::tempdir().unwrap();
-    let mut shop =
-        RecipientFixture::with_settings(&format!("cluster.merge = 'on'\n{}", archive_settings(&archive)), "").await;
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
     shop.join("ada").await;
     shop.ingest([traits("anonymous:phone", &json!({"name": "Ada"}))]).await;
     shop.restore("").await;
@@ -275,9 +274,7 @@ async fn a_visitor_who_signed_in_and_ordered_during_the_outage_gets_no_reminder(
 {kind: Journey, id: cart, category: service, entry: {event: Cart}, exit: [{event: Ordered}], steps: [
   {id: wait, delay: {for: 2s}}, {id: send, message: {channel: email, template: note}}]}";
     let archive = tempfile::tempdir().unwrap();
-    let mut shop =
-        RecipientFixture::with_settings(&format!("cluster.merge = 'on'\n{}", archive_settings(&archive)), journey)
-            .await;
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), journey).await;
     shop.restore("").await;
     let release = format!("cluster release --failed-at {} --yes", now());
     for customer in ["ada", "ben"] {

@@ -74,7 +74,7 @@ impl RecipientFixture {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_server_claims_an_address_and_only_from_a_provisional_customer() {
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let shop = RecipientFixture::start(FORM).await;
     let address = |id: &str| format!("{id}@example.org");
     let from_browser = |event| pb::Event { context_json: json!({"browser_key": true}).to_string(), ..event };
     let apart = ["browser", "sent", "unverified", "real"];
@@ -115,7 +115,7 @@ async fn only_a_proven_claim_absorbs_a_subscriber() {
   {id: ask, message: {channel: email, template: ask, confirm: {purpose: ads}}}]}
 ---
 {kind: Template, id: ask, subject: Confirm, text: '{{ context.mark }} {{ message.confirm_url }}'}";
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", &[FORM, confirm].concat()).await;
+    let shop = RecipientFixture::start(&[FORM, confirm].concat()).await;
     let address = |id: &str| format!("{id}@example.org");
     let apart = ["stated", "moved", "late", "forged"];
     for id in apart.into_iter().chain(["confirmed", "imported"]) {
@@ -173,7 +173,7 @@ async fn the_history_proves_a_claim_that_format_10_has_recorded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_command_merges_the_pairs_that_are_certain() {
-    let shop = RecipientFixture::start(FORM).await;
+    let shop = RecipientFixture::with_settings("cluster.merge = 'paused'", FORM).await;
     for (mailbox, ids) in [("ada", &["ada"][..]), ("home", &["ben", "cleo"])] {
         let email = format!("{mailbox}@example.org");
         shop.import_subscriber(&email, "").await;
@@ -182,8 +182,7 @@ async fn one_command_merges_the_pairs_that_are_certain() {
         )
         .await;
     }
-    let (Ok(health) | Err(health)) = shop.operator.try_run("cluster health").await;
-    assert!(health.contains("--merge-subscribers on"), "{health}");
+
     let preview = shop.operator.run("customer merge --subscribers --dry-run").await;
     assert!(preview.contains("would merge 1 of 1") && preview.contains("`cleo` has proven"), "{preview}");
     assert_eq!(shop.identity("ada@example.org").await, "provisional");
@@ -218,7 +217,7 @@ async fn a_sign_up_is_about_email_can_be_repeated_and_is_erased_with_its_custome
 
 #[tokio::test(flavor = "multi_thread")]
 async fn past_orders_and_recorded_choices_leave_a_subscriber_provisional() {
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let shop = RecipientFixture::start(FORM).await;
     let address = "ada@example.org";
     shop.import_subscriber(address, "").await;
     let timestamp = (now() - SignedDuration::from_hours(72)).to_string();
@@ -230,7 +229,7 @@ async fn past_orders_and_recorded_choices_leave_a_subscriber_provisional() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has_taken() {
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let shop = RecipientFixture::start(FORM).await;
     for address in ["ada@example.org", "ben@example.org"] {
         shop.import_subscriber(address, "").await;
     }
@@ -252,7 +251,7 @@ async fn an_opt_out_reaches_a_subscriber_whom_a_helpdesk_or_a_guest_checkout_has
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_existing_id_that_takes_the_address_of_a_contact_counts_as_updated() {
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", "").await;
+    let shop = RecipientFixture::start("").await;
     let import = async |id: &str| {
         let verified = json!({"email_verified": true}).to_string();
         let contacts = [json!({"email": "ada@example.org", "customer_id": id, "traits_json": verified})];
@@ -268,7 +267,7 @@ async fn an_existing_id_that_takes_the_address_of_a_contact_counts_as_updated() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_with_ids_is_compared_with_the_subscriber_whom_it_merges() {
-    let shop = RecipientFixture::with_settings("cluster.merge_subscribers = 'on'", FORM).await;
+    let shop = RecipientFixture::start(FORM).await;
     let import = async |name: &str, id: &str, traits: Value| {
         let contact = json!({"email": "ada@example.org", "customer_id": id, "subscribed": true,
             "traits_json": traits.to_string()});

@@ -116,7 +116,7 @@ async fn browser_key_is_limited_to_its_origins() {
         assert_eq!((reply.status, allowed), (status, [is_known.then_some(origin); 2]), "{origin}");
     }
     assert_eq!(shop.request("/v1/s", &[], call.as_bytes()).await.status, 200, "an app names no origin");
-    assert_eq!(shop.events("visitor").await.len(), 2);
+    assert_eq!(shop.events("anonymous:visitor").await.len(), 2);
     assert!(!shop.operator.run("cluster health").await.contains("userHash"), "a visitor needs no signature");
     let settings = shop.request(&format!("/v1/projects/{}/settings", site.key), &["-H", PAGE], b"").await.json();
     let to = &settings["integrations"]["Segment.io"];

@@ -154,7 +154,6 @@ impl TestCampaign {
     /// Prepares the campaign for all recipients. Those who will opt out through an email are sent one.
     pub(super) async fn prepare(fixture: &ClusterFixture, providers: &CampaignProviders) -> Self {
         let campaign = Self::prepare_for(fixture, RECIPIENTS).await;
-        campaign.operator.run("cluster settings --merge on").await;
         let readers: Vec<_> =
             opt_outs::plan().filter_map(|(recipient, route)| Some((recipient, route.reader(recipient)?))).collect();
         let welcome = |(recipient, reader): &(usize, String)| {

@@ -95,7 +95,6 @@ pub(crate) async fn tidy_up_customers(company: &mut Company) {
 
 /// A reader who came from a wrong file opens an account.
 pub(crate) async fn unite_a_reader_and_their_account(company: &mut Company) {
-    company.cli.run("cluster settings --merge-subscribers on").await;
     let contacts = [json!({"email": "lead@example.com", "subscribed": true})];
     company.act("ContactService/Import", json!({"contacts": contacts, "name": "leads.csv"})).await;
     let proven = json!({"email": "lead@example.com", "email_verified": true});

@@ -2,7 +2,6 @@
 //! every message again, so one is created only to absorb a provisional customer.
 
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::identity::SubscriberMerging;
 use baton_model::text_id::CustomerId;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::status::RpcError;
@@ -109,8 +108,7 @@ impl ContactService {
             let holders = std::slice::from_ref(&*holders);
             let Some(other) = other_holders(&id, holders).pop() else { continue };
             if result.change() == ContactChange::NotFound {
-                let merging =
-                    ". With `cluster.merge_subscribers`, a row whose `email_verified` is true absorbs a subscriber";
+                let merging = ". Unless merging is paused, a row whose `email_verified` is true absorbs a subscriber";
                 let advice = if other.may_be_provisional() { merging } else { "" };
                 result.problem = format!(
                     "customer `{other}` has this address: merge them into the row's id first, or remove the id{advice}"
@@ -184,7 +182,7 @@ impl ContactService {
         } else {
             let others: Vec<_> =
                 holders.identified().filter(|id| id.as_str() != contact.customer_id).cloned().collect();
-            let may_absorb = self.0.system.topology().merge.subscribers == SubscriberMerging::On
+            let may_absorb = self.0.merges_subscribers()
                 && parsed.address.kind() == AddressKind::Email
                 && others.iter().all(CustomerId::may_be_provisional);
             let first = others.first().cloned();

@@ -13,7 +13,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::page;
 use baton_rpc::status::RpcError;
-use baton_storage::records::{erasures, profile_of};
+use baton_storage::records::{ReadRowError, erasures, profile_of};
 use baton_wire::pb::v1 as pb;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::json;
@@ -66,16 +66,20 @@ impl ContactService {
     }
 
     pub(super) async fn pairs_here(&self, cursor: ScanCursor) -> Result<pb::ListPairsResponse, RpcError> {
-        let candidate = |id: CustomerId, profile: Profile| {
-            let email = LookupAddress::from_traits(AddressKind::Email, &profile.traits)?;
-            id.may_be_provisional().then_some((id, email))
-        };
-        let (candidates, next_page_token) = self.scan(cursor, candidate).await?;
-        let (ids, emails): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
+        let (subscribers, next_page_token) = self.scan(cursor, possible_subscriber).await?;
+        Ok(pb::ListPairsResponse { pairs: self.pairs(subscribers).await?, next_page_token })
+    }
+
+    /// Returns the pairs that these subscribers form with the other holders of their addresses.
+    pub(super) async fn pairs(
+        &self,
+        subscribers: Vec<(CustomerId, LookupAddress)>,
+    ) -> Result<Vec<pb::SubscriberPair>, RpcError> {
+        let (ids, emails): (Vec<_>, Vec<_>) = subscribers.into_iter().unzip();
         let holders = self.0.find_all(emails).await.map_err(ClusterError::unavailable)?;
         let pairs: Vec<_> = ids.into_iter().zip(holders).map(|(id, holders)| self.pair(id, holders)).collect();
         let pairs: Vec<_> = stream::iter(pairs).buffered(CALLS_AT_ONCE).try_collect().await?;
-        Ok(pb::ListPairsResponse { pairs: pairs.into_iter().flatten().collect(), next_page_token })
+        Ok(pairs.into_iter().flatten().collect())
     }
 
     async fn pair(&self, id: CustomerId, holders: AddressHolders) -> Result<Option<pb::SubscriberPair>, RpcError> {
@@ -107,16 +111,7 @@ impl ContactService {
         select: impl Fn(CustomerId, Profile) -> Option<T> + Send + 'static,
     ) -> Result<(Vec<T>, String), RpcError> {
         let after = cursor.after.clone();
-        let read = move |records: &dyn Records| {
-            let ids = erasures::customer_ids(records, after.as_ref(), PAGE_CUSTOMERS)?;
-            let last = ids.get(PAGE_CUSTOMERS - 1).cloned();
-            let mut selected = Vec::new();
-            for id in ids {
-                let profile = profile_of(records, &id)?;
-                selected.extend(select(id, profile));
-            }
-            Ok((selected, last))
-        };
+        let read = move |records: &dyn Records| read_page(records, after.as_ref(), select);
         let (selected, last) = self.0.customers.served(cursor.shard)?.scan(read).await?;
         let (position, progress) = cursor.advance(last);
         let is_last = position == self.0.system.topology().initial_shard_count();
@@ -125,4 +120,27 @@ impl ContactService {
             if is_last { String::new() } else { page::encode_token(LIST, &json!([position, progress]).to_string()) },
         ))
     }
+}
+
+/// Returns the id and the email address of a customer who may be provisional.
+pub(super) fn possible_subscriber(id: CustomerId, profile: Profile) -> Option<(CustomerId, LookupAddress)> {
+    let Profile { traits, .. } = profile;
+    let email = LookupAddress::from_traits(AddressKind::Email, &traits)?;
+    id.may_be_provisional().then_some((id, email))
+}
+
+/// Returns what `select` makes of a shard's next customers, and the last id unless there are no more.
+pub(super) fn read_page<T>(
+    records: &dyn Records,
+    after: Option<&CustomerId>,
+    select: impl Fn(CustomerId, Profile) -> Option<T>,
+) -> Result<(Vec<T>, Option<CustomerId>), ReadRowError> {
+    let ids = erasures::customer_ids(records, after, PAGE_CUSTOMERS)?;
+    let last = ids.get(PAGE_CUSTOMERS - 1).cloned();
+    let mut selected = Vec::new();
+    for id in ids {
+        let profile = profile_of(records, &id)?;
+        selected.extend(select(id, profile));
+    }
+    Ok((selected, last))
 }

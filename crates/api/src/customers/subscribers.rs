@@ -7,7 +7,8 @@ use baton_control::suppression::StatingCustomer;
 use baton_customer::{CustomerIdentity, MergeCause, MergeStep};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::RetainedState;
-use baton_model::identity::{IdentityStatus, SubscriberMerging, VISITOR_PREFIX};
+use baton_model::format::DataFormat;
+use baton_model::identity::{IdentityStatus, MergeMode, VISITOR_PREFIX};
 use baton_model::profile::FormerAddress;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -201,12 +202,17 @@ impl CustomerService {
         Ok(others)
     }
 
-    /// If the setting allows, begins to merge the provisional holders whose address the customer has proven.
+    /// Whether a proven claim merges now.
+    pub(crate) fn merges_subscribers(&self) -> bool {
+        self.system.format() >= DataFormat::MERGING && self.system.topology().merge.mode == MergeMode::On
+    }
+
+    /// Unless merging is paused, begins to merge the provisional holders whose address the customer has proven.
     pub(crate) async fn absorb_subscribers(&self, id: &CustomerId, holders: &[AddressHolders]) -> Result<(), RpcError> {
         let settings = self.system.topology().merge.clone();
         let mut others = other_holders(id, holders);
         others.retain(|other| other.may_be_provisional() && !settings.is_blocked(other));
-        if others.is_empty() || settings.subscribers != SubscriberMerging::On {
+        if others.is_empty() || !self.merges_subscribers() {
             return Ok(());
         }
         let Some(customer) = self.describe(vec![id.clone()]).await?.pop() else { return Ok(()) };

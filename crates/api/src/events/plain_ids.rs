@@ -1,6 +1,6 @@
-//! While merging is off, a visitor's customer id is their plain anonymous id. Once it is on, their next event creates
-//! `anonymous:ID`, usually on another shard. That customer starts with the opt-outs of the plain id, and is refused if
-//! the plain id was erased.
+//! Before data format 11, merging could be off, and a visitor's customer id was then their plain anonymous id. Their
+//! next event creates `anonymous:ID`, usually on another shard. That customer starts with the opt-outs of the plain id,
+//! and is refused if the plain id was erased.
 
 use std::collections::{BTreeMap, BTreeSet};
 

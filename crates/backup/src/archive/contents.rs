@@ -162,7 +162,6 @@ impl ArchiveContents {
             records_retention_ms: days(cluster.records_days),
             erase_deadline_ms: days(records::scrubs::scrubs(&self.settings).map_err(decode_error)?.erase_days),
             merge: merge.mode.to_string(),
-            merge_subscribers: merge.subscribers.name().to_owned(),
             merge_blocked_ids: merge.blocked_ids,
             visitor_retention_ms: days(retention.visitor_days),
             silent_retention_ms: days(retention.silent_days),

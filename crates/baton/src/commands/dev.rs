@@ -6,12 +6,12 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 
 use baton_config::{
-    ChannelConfig, ClusterConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderKind, ProviderSection,
-    SmtpSecurity, TelemetryConfig, listen_address,
+    ChannelConfig, Config, DeliveryConfig, LoadedConfig, NodeConfig, ProviderKind, ProviderSection, SmtpSecurity,
+    TelemetryConfig, listen_address,
 };
 use baton_ctl::documents::DocumentSources;
 use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints};
-use baton_model::identity::{MergeMode, SubscriberMerging};
+
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -136,11 +136,7 @@ impl DevArgs {
         let mut own = Config {
             // Allow plaintext on any address that the user chooses for a temporary node.
             node: NodeConfig { peer: ANY_PORT.into(), insecure_plaintext: true, ..NodeConfig::default() },
-            cluster: ClusterConfig {
-                merge: MergeMode::On,
-                merge_subscribers: SubscriberMerging::On,
-                ..ClusterConfig::default()
-            },
+
             delivery: DeliveryConfig {
                 providers: BTreeMap::from([(PROVIDER.to_owned(), provider.clone())]),
                 channels: self.channels.iter().map(channel).collect(),

@@ -12,7 +12,7 @@ use baton_config::{
     SmtpInboundConfig, SmtpSecurity, TelemetryConfig,
 };
 use baton_ctl::{ClusterConnection, Endpoints};
-use baton_model::identity::MergeMode;
+
 use baton_providers::Secret;
 use baton_providers::sink::{HttpSink, SinkReceipts, SmtpSink};
 use baton_wire::instant;
@@ -80,7 +80,7 @@ impl DemoCluster {
                 id: CLUSTER_ID.to_owned(),
                 history_days: RETENTION_DAYS,
                 records_days: RETENTION_DAYS,
-                merge: MergeMode::On,
+
                 ..ClusterConfig::default()
             },
             clock: ClockConfig { test_start: Some(day.to_zoned(TimeZone::UTC)?.timestamp()), ..ClockConfig::default() },

@@ -121,9 +121,8 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
                 section.sheet.fields {
                     h2 { "After that" }
                     p.hint {
-                        "A subscriber who opens an account in your shop "
-                        @if topic.is_null() || settings.merge_subscribers == "on" { "becomes one customer with it." }
-                        @else { "stays a second customer, until an administrator runs " code { "baton cluster settings --merge-subscribers on" } "." }
+                        "A subscriber who opens an account in your shop becomes one customer with it, once the shop "
+                        "has verified their address."
                     }
                     a href=(starter("Sign-up form")) { "Add a sign-up form" }
                     a href=(starter("Welcome")) { "Welcome new subscribers" }

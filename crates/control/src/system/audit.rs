@@ -234,10 +234,9 @@ fn describe_identity_settings(
     merge: &MergeSettings,
     retention: CustomerRetention,
     erase_days: u32,
-) -> [(String, String); 6] {
+) -> [(String, String); 5] {
     [
         ("merge", merge.mode.to_string()),
-        ("merge_subscribers", merge.subscribers.name().to_owned()),
         ("merge_blocked_ids", merge.blocked_ids.join(", ")),
         ("visitor_days", retention.visitor_days.to_string()),
         ("silent_days", retention.silent_days.to_string()),

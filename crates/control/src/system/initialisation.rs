@@ -7,7 +7,7 @@ use std::time::Duration;
 use baton_config::ClusterConfig;
 use baton_model::access::Keyring;
 use baton_model::audit::AuditChange;
-use baton_model::identity::{MergeMode, MergeSettings};
+use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_storage::records::merges;
 use baton_storage::records::{
@@ -84,19 +84,17 @@ impl SystemGroup {
             .map_err(read_failed)?;
         let token = init.token.clone().map(|token| join_token_write(&JoinTokenRecord { token: token.0 }));
         let secured_keyring = init.closed.then(|| keyring_write(&Keyring { is_secured: true, ..Keyring::default() }));
-        let merge = MergeSettings {
-            mode: settings.merge,
-            subscribers: settings.merge_subscribers,
-            was_never_off: settings.merge != MergeMode::Off,
-            ..MergeSettings::default()
-        };
-        let merge = merge.is_enabled().then(|| merges::settings_write(&merge));
-        let rows = [cluster_write(&record), node_write(&first), link_key_write(&link_key::generate())]
-            .into_iter()
-            .chain(token)
-            .chain(secured_keyring)
-            .chain(merge)
-            .chain([audit_write(&entry)]);
+        let merge = MergeSettings { mode: settings.merge, was_never_off: true, ..MergeSettings::default() };
+        let rows = [
+            cluster_write(&record),
+            node_write(&first),
+            link_key_write(&link_key::generate()),
+            merges::settings_write(&merge),
+        ]
+        .into_iter()
+        .chain(token)
+        .chain(secured_keyring)
+        .chain([audit_write(&entry)]);
         let version = writer.version();
         writer.write(rows.collect(), version).await
     }

@@ -23,6 +23,7 @@ use std::collections::BTreeSet;
 
 use baton_model::audit::AuditRecord;
 use baton_model::format::DataFormat;
+use baton_model::identity::MergeMode;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::ClusterLayout;
 use baton_placement::observed::ObservedState;
@@ -31,6 +32,7 @@ use baton_placement::plan::{PlacementPlan, REPLICAS, ReplicaMove, plan};
 use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::merges;
 use baton_storage::records::{
     LeaderPin, NodeRestriction, PlacedReplica, audit_write, cluster_write, operation_deletion, operation_write,
     placement_write, shard_write,
@@ -419,6 +421,10 @@ impl TopologyUpdate {
         };
         cluster.format = format.0;
         self.writes.push(cluster_write(cluster));
+        if format >= DataFormat::MERGING && self.topology.merge.mode == MergeMode::Off {
+            self.topology.merge.mode = MergeMode::On;
+            self.writes.push(merges::settings_write(&self.topology.merge));
+        }
         Ok(())
     }
 

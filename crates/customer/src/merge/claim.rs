@@ -27,7 +27,7 @@ const DAY: SignedDuration = SignedDuration::from_hours(24);
 /// again for a day.
 const REFUSED_MAX: usize = 20;
 
-/// The visitor that the event merges into its customer if merging is on.
+/// The visitor that the event merges into its customer unless merging is paused.
 pub(crate) fn visitor_in(event: &Event) -> Option<CustomerId> {
     let is_merging = matches!(event.kind, EventKind::Identify | EventKind::Alias);
     if !is_merging || is_unsigned(event) || is_from_visitor(&event.context) {

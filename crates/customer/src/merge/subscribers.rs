@@ -10,7 +10,7 @@ use baton_model::event::EventOrigin;
 use baton_model::event::{EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::identity::{IdentityStatus, SubscriberMerging, is_from_visitor};
+use baton_model::identity::{IdentityStatus, MergeMode, is_from_visitor};
 use baton_model::inbox::DISMISSED;
 use baton_model::profile::Profile;
 use baton_model::suppression::LIFTED;
@@ -93,9 +93,8 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent, traits: &Fields)
     if status != profile.identity {
         Arc::make_mut(&mut turn.state.profile).identity = status;
         // An import has already looked the address up, and starts the merge itself.
-        turn.output.links_subscribers |= is_proven
-            && sender != Sender::ContactWithId
-            && turn.environment.settings.merge.subscribers == SubscriberMerging::On;
+        turn.output.links_subscribers |=
+            is_proven && sender != Sender::ContactWithId && turn.environment.settings.merge.mode == MergeMode::On;
     }
 }
 

@@ -2,7 +2,7 @@
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::requests::SettingsChange;
-use baton_model::identity::{MergeMode, SubscriberMerging};
+use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::invalid_field;
@@ -32,7 +32,6 @@ impl ClusterService {
             visitor_retention_ms: i64::from(topology.retention.visitor_days) * 24 * HOUR_MS,
             silent_retention_ms: i64::from(topology.retention.silent_days) * 24 * HOUR_MS,
             merge: topology.merge.mode.to_string(),
-            merge_subscribers: topology.merge.subscribers.name().to_owned(),
             merge_blocked_ids: topology.merge.blocked_ids.clone(),
             test_clock: self.test_clock.is_some(),
             format: self.system.format().0,
@@ -54,18 +53,12 @@ impl ClusterService {
             visitor_days,
             silent_days,
             merge,
-            merge_subscribers,
             merge_blocked_ids,
             ..
         } = request;
         let merge =
             merge.map(|mode| mode.parse::<MergeMode>().map_err(|error| invalid_field("merge", error))).transpose()?;
-        let merge_subscribers = match merge_subscribers.as_deref() {
-            None => None,
-            Some("off") => Some(SubscriberMerging::Off),
-            Some("on") => Some(SubscriberMerging::On),
-            Some(_) => return Err(invalid_field("merge_subscribers", "expected `on` or `off`").into()),
-        };
+
         if merge_blocked_ids.as_ref().is_some_and(|ids| ids.len() > BLOCKED_IDS_BYTES_MAX) {
             return Err(
                 invalid_field("merge_blocked_ids", format!("must be at most {BLOCKED_IDS_BYTES_MAX} bytes")).into()
@@ -83,7 +76,6 @@ impl ClusterService {
             visitor_days,
             silent_days,
             merge,
-            merge_subscribers,
             merge_blocked_ids,
         };
         if change == SettingsChange::default() {

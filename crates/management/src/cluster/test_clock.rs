@@ -47,12 +47,10 @@ impl ClusterService {
             let done = |_| Ok(pb::AdvanceClockResponse {});
             self.forwarder.query_all_leaders(deadline, &request_for(to, false), step(to, false), there, done).await
         };
-        if self.system.topology().merge.is_enabled() {
-            // Merges end before time moves on either shard. One that waits for an attempt needs the second round.
-            let now = self.clock.now().min(to);
-            advance_shards(now).await?;
-            advance_shards(now).await?;
-        }
+        // Merges end before time moves on either shard. One that waits for an attempt needs the second round.
+        let now = self.clock.now().min(to);
+        advance_shards(now).await?;
+        advance_shards(now).await?;
         // Advance all shards before setting the clock. A shard whose leader changes in between then starts from the
         // same time as the others did.
         advance_shards(to).await?;

@@ -16,7 +16,7 @@ use baton_customer::{
     MergeHandover, MergeStep,
 };
 use baton_model::erasure::{RetainedState, Tombstone};
-use baton_model::identity::{MergeMode, MergeSettings, SubscriberMerging};
+use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::SendId;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -34,7 +34,7 @@ use super::{ReadRowError, history, identity, identity_of, render_inputs};
 /// Marks the key of a [`CrossCustomerTask::Forget`].
 const FORGET_TAG: u8 = 4;
 
-/// The layout version of settings under which subscribers are merged.
+/// The layout version that marked the merging of subscribers in data format 10. It is only read.
 const WITH_SUBSCRIBERS: u8 = 3;
 
 /// A piece ends with the row that brings it to this size.
@@ -334,19 +334,16 @@ pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadRowError> {
     let malformed = |cause| ReadRowError::row("merge settings", &key, cause);
     if value.first() == Some(&WITH_SUBSCRIBERS) {
         let ((mode, blocked_ids), was_never_off) = decode_row(WITH_SUBSCRIBERS, &value).map_err(malformed)?;
-        return Ok(MergeSettings { mode, subscribers: SubscriberMerging::On, blocked_ids, was_never_off });
+        return Ok(MergeSettings { mode, blocked_ids, was_never_off });
     }
     let was_never_off = value.first() != Some(&VERSION);
     let (mode, blocked_ids) = decode_row(VERSION + u8::from(was_never_off), &value).map_err(malformed)?;
-    Ok(MergeSettings { mode, subscribers: SubscriberMerging::Off, blocked_ids, was_never_off })
+    Ok(MergeSettings { mode, blocked_ids, was_never_off })
 }
 
 /// Returns the write that stores the merge settings.
 pub fn settings_write(settings: &MergeSettings) -> RowWrite {
     let fields = (settings.mode, settings.blocked_ids.clone());
-    let value = match settings.subscribers {
-        SubscriberMerging::On => encode_row(WITH_SUBSCRIBERS, &(fields, settings.was_never_off)),
-        SubscriberMerging::Off => encode_row(VERSION + u8::from(settings.was_never_off), &fields),
-    };
+    let value = encode_row(VERSION + u8::from(settings.was_never_off), &fields);
     RowWrite { key: key::prefix(RowKind::MergeSettings).into(), value: Some(value) }
 }

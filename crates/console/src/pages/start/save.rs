@@ -3,7 +3,7 @@
 use baton_journey::text::edit;
 use baton_journey::text::path::DocumentPath;
 use baton_wire::document_faults;
-use baton_wire::pb::admin::v1 as admin;
+
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
 use serde_json::json;
@@ -45,7 +45,7 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(),
             value => text = edit::set(&text, &path, &value.into())?,
         }
     }
-    let is_first_list = kind == "Topic" && api.ids("Topic").await?.is_empty();
+
     let mut files = Vec::new();
     if form.get("step") == "defaults" {
         text = defaults::with_tracking(&text, form)?;
@@ -70,12 +70,7 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(),
             Status::invalid_argument(format!("Check the {}: {}", fault.path.replace('_', " "), fault.message))
         })
     })?;
-    if is_first_list {
-        let merge_subscribers = Some("on".to_owned());
-        let request = admin::SetSettingsRequest { merge_subscribers, by: visitor.name.clone(), ..Default::default() };
-        // Only an administrator may change it. Until one has, the page and the cluster's health say that it is off.
-        let _ = api.cluster().set_settings(request).await;
-    }
+
     Ok(())
 }
 

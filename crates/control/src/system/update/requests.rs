@@ -46,8 +46,7 @@ pub struct SettingsChange {
     pub silent_days: Option<u32>,
     /// Whether events merge customers.
     pub merge: Option<baton_model::identity::MergeMode>,
-    /// Whether provisional customers are merged.
-    pub merge_subscribers: Option<baton_model::identity::SubscriberMerging>,
+
     /// The ids that are never merged.
     pub merge_blocked_ids: Option<Vec<String>>,
 }

@@ -3,7 +3,6 @@
 use baton_config::ClusterConfig;
 use baton_config::check::cluster as check;
 use baton_model::erasure::CustomerRetention;
-use baton_model::identity::MergeMode;
 use baton_model::span::CalendarSpan;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::scrubs::scrubs_write;
@@ -40,7 +39,6 @@ impl TopologyUpdate {
             visitor_days,
             silent_days,
             merge,
-            merge_subscribers,
             merge_blocked_ids,
         } = change;
         let settings = ClusterConfig {
@@ -78,11 +76,9 @@ impl TopologyUpdate {
             };
             self.writes.push(expiry::settings_write(self.topology.retention));
         }
-        if merge.is_some() || merge_subscribers.is_some() || merge_blocked_ids.is_some() {
+        if merge.is_some() || merge_blocked_ids.is_some() {
             let current = &mut self.topology.merge;
             current.mode = merge.unwrap_or(current.mode);
-            current.subscribers = merge_subscribers.unwrap_or(current.subscribers);
-            current.was_never_off &= current.mode != MergeMode::Off;
             current.blocked_ids = merge_blocked_ids.unwrap_or_else(|| current.blocked_ids.clone());
             self.writes.push(merges::settings_write(current));
         }

@@ -89,14 +89,12 @@ pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Re
     }));
     // They do not make the cluster unhealthy, because an operator cannot fix them.
     let unknown: Option<u64> = stats.map(|stats| stats.rows.iter().map(|row| row.unknown).sum());
-    let notes = Vec::from_iter(if is_whole { unmerged_subscribers(connection).await } else { None });
     let value = json!({
         "healthy": findings.is_empty(),
         "closed": cluster.closed,
         "findings": findings,
         "event_warnings": warnings,
         "delivery_warnings": delivery_warnings,
-        "notes": notes,
         "unknown_messages": unknown,
         "archive": cluster.archive.as_ref().map(baton_wire::json::from_pb),
     });
@@ -124,28 +122,12 @@ pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Re
              and `--state dead` for those that timed out"
         ));
     }
-    lines.extend(notes.iter().map(|note| format!("note: {note}")));
     if !warnings.is_empty() {
         lines.push("warnings about received events, for their senders to review:".to_owned());
         lines.extend(warnings);
     }
     let exit = if is_healthy { CliExit::Success } else { CliExit::Violations };
     Ok(CommandOutput { exit, ..CommandOutput::new(value, lines.join("\n")) })
-}
-
-/// Returns a note for a cluster that sends marketing, and does not merge subscribers.
-async fn unmerged_subscribers(connection: &ClusterConnection) -> Option<&'static str> {
-    let client = connection.client();
-    let settings =
-        client.ask(admin::GetSettingsRequest {}, async |node, request| node.cluster().get_settings(request).await);
-    let request = pb::ListDefinitionsRequest { kind: "Purpose".to_owned(), ..Default::default() };
-    let purposes = client.ask(request, async |node, request| node.definitions().list(request).await);
-    let (settings, purposes) =
-        timeout(STATS_WAIT_MAX, futures::future::try_join(settings, purposes)).await.ok()?.ok()?;
-    (settings.merge_subscribers == "off" && !purposes.definitions.is_empty()).then_some(
-        "a subscriber who opens an account stays two customers; see `baton customer merge --subscribers --dry-run` and \
-         `baton cluster settings --merge-subscribers on`",
-    )
 }
 
 /// The statistics of today and yesterday, or `None` if they are unavailable.

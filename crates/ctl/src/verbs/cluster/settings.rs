@@ -37,12 +37,9 @@ pub struct ClusterSettingsArgs {
     /// Permanently erase any customer after this many days without activity, or `off`
     #[arg(long, value_name = "DAYS", value_parser = days_or_off)]
     silent_days: Option<u32>,
-    /// Whether `identify` and `alias` events merge visitors into known customers
-    #[arg(long, value_name = "MODE", value_parser = ["on", "off", "paused"])]
+    /// Whether events merge visitors and subscribers into known customers
+    #[arg(long, value_name = "MODE", value_parser = ["on", "paused"])]
     merge: Option<String>,
-    /// Whether a subscriber is merged into the account that claims their address
-    #[arg(long, value_name = "MODE", value_parser = ["on", "off"])]
-    merge_subscribers: Option<String>,
     /// Comma-separated IDs that are never merged, such as those of test accounts; replaces the current list
     #[arg(long, value_name = "IDS")]
     merge_blocked_ids: Option<String>,
@@ -63,7 +60,6 @@ impl ClusterSettingsArgs {
             visitor_days,
             silent_days,
             merge,
-            merge_subscribers,
             merge_blocked_ids,
             by,
         } = self;
@@ -78,7 +74,6 @@ impl ClusterSettingsArgs {
             visitor_days,
             silent_days,
             merge,
-            merge_subscribers,
             merge_blocked_ids,
         };
         let client = connection.client();
@@ -107,9 +102,8 @@ fn text(settings: &admin::Settings) -> String {
         ("erase_days", (settings.erase_deadline_ms / DAY_MS).to_string()),
         ("fallback_time_zone", settings.fallback_zone.clone()),
         ("history_days", (settings.history_retention_ms / DAY_MS).to_string()),
-        ("merge", if settings.merge.is_empty() { "off" } else { &settings.merge }.to_owned()),
+        ("merge", settings.merge.clone()),
         ("merge_blocked_ids", settings.merge_blocked_ids.join(",")),
-        ("merge_subscribers", if settings.merge_subscribers == "on" { "on" } else { "off" }.to_owned()),
         ("records_days", (settings.records_retention_ms / DAY_MS).to_string()),
         ("shard_count", settings.shard_count.to_string()),
         ("silent_days", days_or_off(settings.silent_retention_ms)),
@@ -117,10 +111,5 @@ fn text(settings: &admin::Settings) -> String {
         ("trigger_max_age_hours", (settings.trigger_max_age_ms / HOUR_MS).to_string()),
         ("visitor_days", days_or_off(settings.visitor_retention_ms)),
     ];
-    let table = table(["SETTING", "VALUE"], rows.map(|(name, value)| [name.to_owned(), value]));
-    if settings.visitor_retention_ms > 0 && settings.merge == "off" {
-        return table
-            + "\nwarning: visitor_days has no effect while merge is off: use `--merge on` or `--merge paused`";
-    }
-    table
+    table(["SETTING", "VALUE"], rows.map(|(name, value)| [name.to_owned(), value]))
 }
