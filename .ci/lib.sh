@@ -62,14 +62,10 @@ save() {
 
 # with_dependencies COMMAND...: runs the command with tar's arguments for the built dependencies in `target`. Cargo
 # compares the workspace's own sources by modification time alone, so their builds could pass as current in another
-# tree. Each file of a build has the hash of its fingerprint directory in its name.
+# tree. The builds of each package are in a directory with its name.
 with_dependencies() {
-    local package fingerprint own=$PWD/target/ci-own-builds.txt
-    awk -v RS= '/^\[\[package\]\]/ && !/\nsource = /' Cargo.lock | sed -n 's/^name = "\(.*\)"/\1/p' | while read -r package; do
-        for fingerprint in target/debug/.fingerprint/"$package"-????????????????; do
-            [[ ! -d $fingerprint ]] || echo "*-${fingerprint##*-}*"
-        done
-    done >"$own"
-    [[ -s $own ]] || fail "target/debug has no build of the workspace"
-    "$@" --exclude-from="$own" debug/{.fingerprint,build,deps}
+    local own=$PWD/target/ci-own-builds.txt
+    [[ -d target/debug/build/baton ]] || fail "target/debug has no build of the workspace"
+    awk -v RS= '/^\[\[package\]\]/ && !/\nsource = /' Cargo.lock | sed -n 's|^name = "\(.*\)"|debug/build/\1|p' >"$own"
+    "$@" --anchored --exclude-from="$own" debug/build
 }

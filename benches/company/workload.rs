@@ -37,7 +37,7 @@ pub fn documents(journeys: u64) -> String {
 
 /// A journey that sends one message at a date and time in UTC. `audience` is a rule.
 pub fn newsletter(id: &str, at: jiff::Timestamp, audience: Option<&str>) -> String {
-    let audience = audience.map(|rule| format!(", audience: {rule}")).unwrap_or_default();
+    let audience = audience.map_or_default(|rule| format!(", audience: {rule}"));
     format!("{{{MARKETING}, id: {id}, entry: {{schedule: {{at: '{at:.0}'{audience}}}}}, steps: [{SEND}]}}")
 }
 

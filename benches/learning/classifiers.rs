@@ -79,7 +79,8 @@ pub async fn labels(shop: &Fixture, id: &str, cases: &[LabelledText]) -> anyhow:
 /// The time of a call with 200 characters, beside that of a call with none.
 async fn speed(shop: &Fixture, cases: &[LabelledText]) -> anyhow::Result<String> {
     let all: Vec<char> = cases.iter().flat_map(|(text, _)| text.chars().chain([' '])).collect();
-    let long: Vec<LabelledText> = all.chunks_exact(200).map(|text| (text.iter().collect(), String::new())).collect();
+    let long: Vec<LabelledText> =
+        all.as_chunks::<200>().0.iter().map(|text| (text.iter().collect(), String::new())).collect();
     let time = async |texts: &[LabelledText]| {
         let began = Instant::now();
         labels(shop, "intent", texts).await?;

@@ -2,7 +2,7 @@
 #
 #     docker build -f cluster/compose/Dockerfile -t baton .
 
-FROM rust:1.95-slim-trixie AS build
+FROM rust:1.100-slim-trixie AS build
 # ring, jemalloc and librdkafka are compiled from C.
 RUN apt-get update && apt-get install --yes --no-install-recommends gcc g++ make pkg-config libssl-dev zlib1g-dev \
     && rm -rf /var/lib/apt/lists/*

@@ -7,6 +7,8 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
+use cc as _;
+use indexmap as _;
 use protox::prost_reflect::prost::Message as _;
 
 /// The directory of the API's `.proto` files.

@@ -134,7 +134,7 @@ async fn calls_that_are_wrong_are_refused_by_code_and_field() {
 
 fn reason(status: &Status) -> (Code, String) {
     let details = status.get_error_details();
-    (status.code(), details.error_info().map(|info| info.reason.clone()).unwrap_or_default())
+    (status.code(), details.error_info().map_or_default(|info| info.reason.clone()))
 }
 
 fn field(status: &Status, field: &str) {

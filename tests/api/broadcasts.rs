@@ -57,7 +57,7 @@ impl Fixture {
     }
 
     fn recipients(&self) -> Vec<String> {
-        let attempts = read(&self.node.sink()).map(|sink| sink.attempts).unwrap_or_default();
+        let attempts = read(&self.node.sink()).map_or_default(|sink| sink.attempts);
         let mut recipients: Vec<_> =
             attempts.iter().map(|it| it.json["customer_id"].as_str().unwrap().to_owned()).collect();
         recipients.sort();

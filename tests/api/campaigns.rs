@@ -89,7 +89,7 @@ impl CampaignFixture {
     /// Advances the clock to a day and time in March, and returns the customer and text of each email so far.
     async fn sent_by(&self, time: &str) -> Vec<String> {
         self.caller.run(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
-        let attempts = read(&self.node.sink()).map(|sink| sink.attempts).unwrap_or_default();
+        let attempts = read(&self.node.sink()).map_or_default(|sink| sink.attempts);
         let line = |json: &Value| {
             [&json["customer_id"], &json["message"]["text"]].map(|it| without_footer(it.as_str().unwrap())).join(" ")
         };

@@ -54,7 +54,7 @@ async fn shop_with_results(nodes: usize, documents: &str) -> StatsFixture {
         let total = match (with_voucher.contains(&id), number % 2) {
             (true, 0) => 30,
             (true, _) => 7,
-            (false, _) => Some(10).filter(|_| number.is_multiple_of(3))?,
+            (false, _) => number.is_multiple_of(3).then_some(10)?,
         };
         Some(track(&id, "bought", "Bought", &json!({"total": total})))
     };

@@ -2,8 +2,6 @@
 //!
 //! A failing test keeps its node's directory (configuration, data, log and delivered messages), and prints the path.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 mod any_node;
 mod approval;
 mod attempts;

@@ -83,8 +83,7 @@ impl OnboardingFixture {
     async fn sent_by(&self, time: &str) -> Vec<Value> {
         self.caller.run(&format!("cluster advance-clock 2026-03-{time}:00Z")).await;
         read(&self.node.sink())
-            .map(|sink| sink.attempts)
-            .unwrap_or_default()
+            .map_or_default(|sink| sink.attempts)
             .iter()
             .map(|attempt| attempt.json["message"].clone())
             .collect()

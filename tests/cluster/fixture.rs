@@ -214,7 +214,6 @@ impl ClusterFixture {
 }
 
 impl Drop for ClusterFixture {
-    #[expect(clippy::print_stderr, reason = "a failing test prints where its files are")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.cluster.keep();

@@ -8,9 +8,6 @@
 //! A failing test keeps its cluster's directory and prints the path. `cargo test` runs these tests one at a time, and
 //! `.config/nextest.toml` specifies which ones nextest runs in parallel.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-#![expect(clippy::print_stdout, reason = "tests print a summary of their run")]
-
 mod at_most_once;
 mod backup;
 mod bench;

@@ -173,7 +173,7 @@ impl Company {
     }
 
     pub(crate) async fn advance_to_monday(&mut self) {
-        let monday = self.now.to_zoned(TimeZone::UTC).nth_weekday(1, Weekday::Monday).unwrap();
+        let monday = self.now.to_zoned_datetime(TimeZone::UTC).nth_weekday(1, Weekday::Monday).unwrap();
         let morning = monday.with().hour(9).build().unwrap().timestamp();
         self.advance_hours(morning.duration_since(self.now).as_hours()).await;
     }

@@ -3,9 +3,6 @@
 //! Faults hide where features meet, so add a new feature to a department's story instead of starting another cluster.
 //! `BATON_SEED` chooses what the shoppers do.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-#![expect(clippy::print_stdout, reason = "the output shows how far the story got")]
-
 mod checks;
 mod company;
 mod departments;

@@ -3,8 +3,6 @@
 //! A golden file has one row per line: `key value`, in hex. Files are written once. A changed format gets a new version
 //! and a new file, and the old file is still read.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 mod analytics;
 mod catch_up;
 mod codes;

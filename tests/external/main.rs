@@ -1,8 +1,6 @@
 //! Tests that need additional software or privileges. A case that cannot run is skipped with its reason, or fails if
 //! `CI` is set. The cases in `public_data` are listed as ignored unless that data is present.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 mod brokers;
 mod chart;
 mod clients;

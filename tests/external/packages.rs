@@ -18,8 +18,8 @@ const VERSIONED: [(&str, &str); 5] = [
 
 pub(crate) async fn they_run_the_demo() -> Result<String, Skipped> {
     let temporary = tempfile::tempdir().unwrap();
-    // This test is in `deps`, next to the programs of the workspace.
-    let xtask = std::env::current_exe().unwrap().with_file_name("../xtask");
+    // This test is in `build/<package>/<hash>/out`, below the programs of the workspace.
+    let xtask = std::env::current_exe().unwrap().with_file_name("../../../../xtask");
     let directory = temporary.path();
     let baton = baton().display();
     let xtask = xtask.display();

@@ -1,8 +1,6 @@
 //! The allocations of a designed email, and of a customer who has had a year of newsletters. Lower a limit when you
 //! lower a cost.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

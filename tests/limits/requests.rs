@@ -98,7 +98,7 @@ fn flooded<Q: Message + Name + Default>(part: &[u8]) -> String {
     let decoded = AllocationLimit::for_input(encoded.len())
         .check(Q::NAME, || decode::<Q>(encoded.clone()))
         .expect("it is bounded");
-    decoded.err().map(|status| status.message().to_owned()).unwrap_or_default()
+    decoded.err().map_or_default(|status| status.message().to_owned())
 }
 
 #[test]

@@ -1,8 +1,5 @@
 //! Compares a real node with a model of the manual, for generated and saved histories. See `README.md`.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-#![expect(clippy::print_stdout, reason = "the output has the seed, and shows how far shrinking got")]
-
 mod documents;
 mod generator;
 mod known_faults;
@@ -86,7 +83,7 @@ fn seeds() -> impl Iterator<Item = u64> {
 /// Each commit explores other histories, and has the same result on every machine. Without Git, the seed is constant.
 fn seed_of_commit() -> u64 {
     let output = Command::new("git").args(["rev-parse", "HEAD"]).current_dir(env!("CARGO_MANIFEST_DIR")).output();
-    xxh3_64(&output.map(|output| output.stdout).unwrap_or_default()) % 1_000_000_000
+    xxh3_64(&output.map_or_default(|output| output.stdout)) % 1_000_000_000
 }
 
 fn saved_scripts() -> Vec<Script> {

@@ -57,7 +57,7 @@ impl FakeHttpServer {
         let mut server = JoinSet::new();
         server.spawn(async move {
             let mut connections = JoinSet::new();
-            for connection in 0.. {
+            for connection in 0..=usize::MAX {
                 let stream = listener.accept().await.unwrap().0;
                 let respond = Arc::clone(&respond);
                 stream.set_nodelay(true).unwrap();

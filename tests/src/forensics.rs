@@ -54,7 +54,7 @@ fn decompressed_blocks(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     positions(bytes, BLOCK).filter_map(|start| {
         let length = |at: usize| Some(u32::from_le_bytes(*bytes.get(start + at..)?.first_chunk()?) as usize);
         let stored = bytes.get(start + HEADER_BYTES..)?.get(..length(LENGTHS_AT)?)?;
-        lz4_flex::decompress(stored, length(LENGTHS_AT + 4)?).ok()
+        lz4_flex::block::decompress(stored, length(LENGTHS_AT + 4)?).ok()
     })
 }
 

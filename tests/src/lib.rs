@@ -11,8 +11,6 @@
 //! * `limits` checks that memory and work stay bounded for generated input.
 //! * `external` needs additional software on the machine, and reports the tests that it skipped.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
-
 pub mod ad_platform;
 pub mod binary;
 pub mod broker;

@@ -37,8 +37,8 @@ pub fn binary_under_test(built: Option<OsString>, cargo: Option<&OsStr>) -> Resu
         return existing(built.into());
     }
     let test = std::env::current_exe()?;
-    // `<target>/<profile>/deps/<test>-<hash>`
-    let profile_directory = test.ancestors().nth(2).unwrap_or(Path::new("."));
+    // `<target>/<profile>/build/<package>/<hash>/out/<test>-<hash>`
+    let profile_directory = test.ancestors().nth(5).unwrap_or(Path::new("."));
     if let Some(cargo) = cargo {
         build(cargo, profile_directory)?;
     }

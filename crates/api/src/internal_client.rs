@@ -90,7 +90,7 @@ impl From<pb::Customer> for CustomerContactState {
         let traits = customer.traits.as_ref().and_then(|traits| fields::pack(traits).ok());
         Self {
             id: customer.customer_id.parse().ok(),
-            traits: traits.map(|traits| traits.to_fields()).unwrap_or_default(),
+            traits: traits.map_or_default(|traits| traits.to_fields()),
             subscriptions: profile::subscriptions(&customer),
             granted_purposes: profile::granted_purposes(&customer),
             has_withdrawn_consent: profile::has_withdrawn_consent(&customer),

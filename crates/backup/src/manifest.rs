@@ -248,7 +248,7 @@ pub(crate) fn from_text<T: DeserializeOwned>(text: &str) -> Result<T, ManifestEr
 }
 
 fn sha256_hex(text: &str) -> String {
-    format!("{:x}", Sha256::digest(text))
+    hex::encode(Sha256::digest(text))
 }
 
 #[cfg(test)]

@@ -202,7 +202,7 @@ async fn next_piece(
 }
 
 fn hex(hasher: Sha256) -> String {
-    format!("{:x}", hasher.finalize())
+    hex::encode(hasher.finalize())
 }
 
 #[cfg(test)]

@@ -61,7 +61,7 @@ impl AwsProfile {
 
     /// Returns the setting, if any, that selects a credential source which only the AWS tools support.
     pub(crate) fn unsupported_source(&self) -> Option<&'static str> {
-        let process = Some(CREDENTIAL_PROCESS).filter(|_| !self.keys.contains_key("aws_access_key_id"));
+        let process = (!self.keys.contains_key("aws_access_key_id")).then_some(CREDENTIAL_PROCESS);
         UNSUPPORTED_SOURCES.into_iter().chain(process).find(|key| self.keys.contains_key(*key))
     }
 }

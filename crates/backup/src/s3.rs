@@ -41,6 +41,10 @@ impl S3Config {
     /// Opens a bucket and probes it once, so that a misconfiguration is reported immediately.
     pub(crate) async fn open(&self, bucket: &str, path: &Path) -> Result<Arc<dyn ObjectStore>, BackupError> {
         // This fails if a provider is already installed, which is harmless because the whole process uses the same one.
+        #[expect(
+            deprecated,
+            reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let variables = &self.variables;
         let builder = self.client_builder(variables, &AwsProfile::read(variables)?)?.with_bucket_name(bucket);
@@ -280,6 +284,10 @@ mod tests {
                 stream.write_all(response.as_bytes()).await.unwrap();
             }
         });
+        #[expect(
+            deprecated,
+            reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         for (token, expected) in [("Basic known", "container"), ("Basic wrong", "`AWS_CONTAINER_AUTHORIZATION_TOKEN`")]
         {
@@ -316,6 +324,10 @@ mod tests {
                 stream.write_all((head + response).as_bytes()).await.unwrap();
             }
         });
+        #[expect(
+            deprecated,
+            reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let variables = [
             ("AWS_SHARED_CREDENTIALS_FILE", "/nowhere"),

@@ -60,7 +60,7 @@ fn grouped(command: Command, groups: &[Group]) -> Command {
     for (heading, names) in groups {
         lines.push(format!("{header}{heading}:{header:#}"));
         for name in *names {
-            let about = command.find_subcommand(name).map(summary).unwrap_or_default();
+            let about = command.find_subcommand(name).map_or_default(summary);
             lines.push(format!("  {literal}{name:width$}{literal:#}  {about}"));
         }
         lines.push(String::new());
@@ -73,7 +73,7 @@ fn grouped(command: Command, groups: &[Group]) -> Command {
 }
 
 fn summary(command: &Command) -> String {
-    command.get_about().map(ToString::to_string).unwrap_or_default()
+    command.get_about().map_or_default(ToString::to_string)
 }
 
 #[cfg(test)]

@@ -35,11 +35,7 @@ pub(crate) struct NodeConnections {
 impl NodeConnections {
     pub(crate) fn new(config: &ClientConfig) -> Result<Self, TlsError> {
         let trust = config.authority.as_deref().map(TrustedCas::from_file).transpose()?;
-        Ok(Self {
-            open: Mutex::default(),
-            trust: trust.map(OnceLock::from).unwrap_or_default(),
-            key: config.key.clone(),
-        })
+        Ok(Self { open: Mutex::default(), trust: trust.map_or_default(OnceLock::from), key: config.key.clone() })
     }
 
     /// Returns the node at `address`, which connects on first use.

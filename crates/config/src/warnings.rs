@@ -94,7 +94,7 @@ fn without_effect(key: &str, provider: &ProviderSection) -> Vec<NodeConfigError>
         }
         ProviderKind::Http(config) => {
             // A recipe that cannot be read is an error elsewhere.
-            let warnings = read_recipe(&config.recipe).map(|recipe| recipe.warnings()).unwrap_or_default().into_iter();
+            let warnings = read_recipe(&config.recipe).map_or_default(|recipe| recipe.warnings()).into_iter();
             warnings.map(|warning| NodeConfigError::new(format!("{key}.recipe"), warning)).collect()
         }
         ProviderKind::File { .. } | ProviderKind::Webhook { .. } | ProviderKind::Smtp { .. } => Vec::new(),

@@ -11,7 +11,8 @@ const FORMAT_VERSION: u8 = 1;
 
 /// Encodes a value.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, io::Error> {
-    let bytes = postcard::to_extend(value, vec![FORMAT_VERSION]).map_err(io::Error::other)?;
+    let mut bytes = vec![FORMAT_VERSION];
+    postcard::to_extend(value, &mut bytes).map_err(io::Error::other)?;
     Ok(Bytes::from(bytes))
 }
 

@@ -87,8 +87,8 @@ pub(crate) async fn login_page(caller: &HttpCaller, refusal: &AccessError, back:
     };
     let mut response = frame::standalone_page(refusal_error(refusal).status(), "Log in", &body);
     // Otherwise a session whose key was revoked or has expired would lock its user out of an unsecured cluster.
-    let ended = Some(caller.remove_cookie(SESSION_COOKIE))
-        .filter(|_| matches!(refusal, AccessError::UnknownKey | AccessError::Expired(..)));
+    let ended = matches!(refusal, AccessError::UnknownKey | AccessError::Expired(..))
+        .then_some(caller.remove_cookie(SESSION_COOKIE));
     response.headers_mut().extend(ended.and_then(|cookie| Some((SET_COOKIE, cookie.parse().ok()?))));
     response
 }

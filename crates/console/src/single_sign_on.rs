@@ -209,6 +209,10 @@ impl SingleSignOn {
 async fn fetch(request: HttpRequest) -> io::Result<HttpResponse> {
     let exchange = async {
         // This fails only if it is installed already.
+        #[expect(
+            deprecated,
+            reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client =
             reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIMEOUT).build()?;

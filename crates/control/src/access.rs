@@ -171,7 +171,7 @@ impl NodeGatekeeper {
     }
 
     fn topology(&self) -> Arc<Topology> {
-        self.topology.get().map(|topology| Arc::clone(&topology.borrow())).unwrap_or_default()
+        self.topology.get().map_or_default(|topology| Arc::clone(&topology.borrow()))
     }
 }
 
@@ -262,12 +262,7 @@ fn configured_keyring(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
 
 /// Returns the set of public links whose holder can act as a customer, for example to unsubscribe or to record a click.
 pub fn signed_links(config: &Config) -> SignedLinks {
-    config
-        .public
-        .url
-        .as_ref()
-        .map(|url| SignedLinks::new(url, &[CONFIRM, UNSUBSCRIBE, SURVEY, TRACK, VIEW]))
-        .unwrap_or_default()
+    config.public.url.as_ref().map_or_default(|url| SignedLinks::new(url, &[CONFIRM, UNSUBSCRIBE, SURVEY, TRACK, VIEW]))
 }
 
 /// Generates the secret of an API key, and returns it with the hash to store.

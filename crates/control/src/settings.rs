@@ -45,7 +45,7 @@ pub(crate) fn decision_settings(
         lifted_kill_switches: topology.kill_switches.lifted.clone(),
         cleared_kill_switches: topology.kill_switches.cleared.clone(),
         lineage: restoration.map(|restoration| restoration.lineage),
-        releases: restoration.map(|restoration| restoration.releases.clone()).unwrap_or_default(),
+        releases: restoration.map_or_default(|restoration| restoration.releases.clone()),
         catch_up: restoration.and_then(|restoration| restoration.catch_up),
         unadopted_version: topology.restore_source.unadopted_version,
         continued_journeys: topology.restore_source.continued_journeys.clone(),

@@ -26,7 +26,7 @@ pub(crate) fn replay_notes(begins_late: bool, approximate: bool) -> String {
 
 /// Formats a timestamp. Returns an empty string if it is missing or invalid.
 pub fn format_time(instant: Option<google::Timestamp>) -> String {
-    instant.and_then(|instant| instant::from_pb(instant).ok()).map(|instant| instant.to_string()).unwrap_or_default()
+    instant.and_then(|instant| instant::from_pb(instant).ok()).map_or_default(|instant| instant.to_string())
 }
 
 /// Formats an error like `journeys/welcome.yaml:12:5 steps[2].next: there is no step …`.

@@ -98,8 +98,7 @@ impl ServerHandler for McpServer {
             known.ok_or_else(|| ErrorData::invalid_params(format!("unknown tool `{}`", request.name), None))?;
         let mut arguments = request.arguments.unwrap_or_default();
         if request.name == PROPOSE {
-            let client: String =
-                context.client_info().map(|client| client.name).unwrap_or_default().chars().take(64).collect();
+            let client: String = context.client_info().map_or_default(|client| client.name).chars().take(64).collect();
             arguments.insert("by".to_owned(), format!("AI assistant {client}").trim_end().into());
         }
         Ok(match self.call(&method, arguments).await {

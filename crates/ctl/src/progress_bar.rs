@@ -56,7 +56,7 @@ impl ImportProgressBar {
         }
         self.next_line = self.bar.elapsed() + LINE_EVERY;
         let part = self.bar.length().filter(|length| *length > 0).map(|length| self.bar.position() * 100 / length);
-        let part = part.map(|percent| format!(", {percent} % of the file")).unwrap_or_default();
+        let part = part.map_or_default(|percent| format!(", {percent} % of the file"));
         // A failed write loses nothing, because the final output has the counts.
         let _ = writeln!(std::io::stderr(), "{}{part}", counted(rows, "row"));
     }

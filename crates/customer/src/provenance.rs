@@ -168,7 +168,7 @@ impl Turn<'_> {
 
     /// Returns the provenance of a live enrolment.
     pub fn provenance(&self, id: EnrolmentId) -> Provenance {
-        self.enrolment(id).map(Enrolment::provenance).unwrap_or_default()
+        self.enrolment(id).map_or_default(Enrolment::provenance)
     }
 
     /// Whether an event is a guest's, and the enrolment the customer's.

@@ -12,7 +12,7 @@ use super::header::{self, TableHeader};
 use super::row::{ImportRowError, RawRow, RowData};
 
 /// The supported separators, the most common first.
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// How a CSV file is written.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -51,7 +51,7 @@ impl ByteSource {
     pub(super) fn extension(&self) -> String {
         let name = self.file.name.to_lowercase();
         let name = name.strip_suffix(".gz").unwrap_or(&name);
-        name.rsplit_once('.').map(|(_, ending)| ending.to_owned()).unwrap_or_default()
+        name.rsplit_once('.').map_or_default(|(_, ending)| ending.to_owned())
     }
 
     /// Whether it can be read only once.

@@ -68,7 +68,7 @@ impl ImportPreview {
             has_customers,
             invalid: 0,
             problems: Vec::new(),
-            warnings: import.header().map(|header| duplicate_column_warnings(header)).unwrap_or_default(),
+            warnings: import.header().map_or_default(|header| duplicate_column_warnings(header)),
         };
         if !has_customers {
             return Ok(preview);

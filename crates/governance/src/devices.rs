@@ -95,7 +95,7 @@ fn reachable_devices<'w>(send: &OutboundMessage, context: &PolicyContext<'w>) ->
     let Some(channel) = context.taxonomy.channels.get(&send.kind.channel).filter(|_| devices.len() > 1) else {
         return devices;
     };
-    let step_providers = context.message(send).map(|message| message.providers).unwrap_or_default();
+    let step_providers = context.message(send).map_or_default(|message| message.providers);
     let providers = context.capabilities.providers_of(step_providers, channel);
     let is_reached = |(_, device): &(&str, &Device)| {
         providers.is_empty() || providers.iter().any(|name| context.capabilities.reaches(name, &device.kind))

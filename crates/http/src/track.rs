@@ -37,7 +37,7 @@ async fn follow(
     Path(link): Path<String>,
 ) -> Response {
     let private = [(CACHE_CONTROL, "no-store"), (REFERRER_POLICY, "no-referrer")];
-    let user_agent = headers.get(USER_AGENT).map(|agent| String::from_utf8_lossy(agent.as_bytes())).unwrap_or_default();
+    let user_agent = headers.get(USER_AGENT).map_or_default(|agent| String::from_utf8_lossy(agent.as_bytes()));
     match tracker.follow(&link, method == Method::GET, &user_agent) {
         Some(TrackedTarget::Image) => (private, [(CONTENT_TYPE, "image/gif")], PIXEL).into_response(),
         Some(TrackedTarget::Page(url)) => {

@@ -39,7 +39,7 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 
 /// An optional value as a protobuf string, which is empty for none.
 pub fn string_or_empty(value: Option<impl ToString>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
+    value.map_or_default(|value| value.to_string())
 }
 
 /// Builds the error for an unknown id. It suggests the most similar of the `known` ids, if one is close.

@@ -33,7 +33,7 @@ impl ExperimentDesigns {
     pub(crate) fn new(document: &YamlNode, journey: &Journey, taxonomy: &Taxonomy) -> Self {
         let fields = |names: &[&str]| names.iter().filter_map(|name| document.get(name)).cloned().collect::<Vec<_>>();
         let mut base = DocumentDigest::from_nodes(&fields(&["entry", "reentry", "exit", "limits"]));
-        base = base.with(journey.revenue().map(|revenue| revenue.digest).unwrap_or_default());
+        base = base.with(journey.revenue().map_or_default(|revenue| revenue.digest));
         for step in &journey.steps {
             let StepKind::Message(message) = &step.kind else { continue };
             for channel in message.channels.iter().filter_map(|id| taxonomy.channels.get(id)) {

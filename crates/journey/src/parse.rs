@@ -161,7 +161,7 @@ fn parse_journey(tree: &YamlNode, reporter: &mut DocumentReporter<'_>) -> Option
             "expected a list of steps, each written as `- {id: ..., ...}`",
         ),
     }
-    let items = tree.get("steps").map(YamlNode::items).unwrap_or_default();
+    let items = tree.get("steps").map_or_default(YamlNode::items);
     let steps: Vec<_> =
         items.iter().enumerate().filter_map(|(index, item)| parse_step(item, &path.item(index), reporter)).collect();
     let complete = !items.is_empty() && steps.len() == items.len();

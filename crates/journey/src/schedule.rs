@@ -155,7 +155,7 @@ impl Recurrence {
         let mut local = last_fired;
         for _ in 0..TRIES_MAX {
             local = self.after(local)?;
-            let instant = to_millis(zone.to_ambiguous_zoned(local).compatible().ok()?.timestamp());
+            let instant = to_millis(zone.to_ambiguous_zoned_datetime(local).compatible().ok()?.timestamp());
             if instant > after {
                 return Some(instant);
             }
@@ -165,12 +165,12 @@ impl Recurrence {
 
     /// Returns the next occurrence in local time.
     fn after(&self, local: DateTime) -> Option<DateTime> {
-        let as_utc = local.to_zoned(TimeZone::UTC).ok()?.timestamp();
+        let as_utc = local.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
         match self {
             Self::Cron(crontab) => Some(crontab.find_next(MakeTimestamp(as_utc)).ok()?.datetime()),
             Self::Rule(dates) => {
                 let next = dates.after(as_utc.as_second())?;
-                Some(Timestamp::from_second(next).ok()?.to_zoned(TimeZone::UTC).datetime())
+                Some(Timestamp::from_second(next).ok()?.to_zoned_datetime(TimeZone::UTC).datetime())
             }
         }
     }

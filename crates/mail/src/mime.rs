@@ -1,14 +1,10 @@
 //! Splits an email into its MIME parts (RFC 2046), and decodes those that are text.
 //!
-//! `mail-parser` reads the headers, encodings and character sets. It is not given whole emails, because it would decode
-//! every attachment, and has no limit on headers, parts or nesting.
+//! `mail-parser` reads the headers, encodings and character sets. It is not given whole emails, because it has no limit
+//! on the size of their headers and texts.
 
-use std::borrow::Cow;
-
-use mail_parser::decoders::base64::base64_decode;
-use mail_parser::decoders::charsets::map::charset_decoder;
-use mail_parser::decoders::quoted_printable::quoted_printable_decode;
-use mail_parser::{Message, MessageParser, MimeHeaders};
+use mail_parser::decoders::charsets;
+use mail_parser::{HeaderForm, Message, MessageParser};
 
 use crate::html::html_to_text;
 
@@ -34,7 +30,7 @@ impl<'r> MimePart<'r> {
         let lines = raw.split_inclusive(|byte| *byte == b'\n');
         let header_bytes = lines.take_while(|line| !matches!(*line, b"\n" | b"\r\n")).map(<[u8]>::len).sum();
         let (header, body) = raw.split_at(header_bytes);
-        let parser = MessageParser::new().with_minimal_headers().default_header_raw();
+        let parser = MessageParser::new().unknown_headers(HeaderForm::Raw);
         Self { raw, headers: parser.parse_headers(prefix(header, HEADER_BYTES_MAX)), body, is_alternative: false }
     }
 
@@ -47,7 +43,8 @@ impl<'r> MimePart<'r> {
 
     /// Returns the names and undecoded values of the headers.
     pub(crate) fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.headers.iter().flat_map(Message::headers_raw).map(|(name, value)| (name, value.trim()))
+        let all = self.headers.iter().flat_map(Message::headers);
+        all.filter_map(|header| Some((header.raw_name(), str::from_utf8(header.raw_value()).ok()?.trim())))
     }
 
     pub(crate) fn header(&self, wanted: &str) -> Option<&str> {
@@ -59,12 +56,12 @@ impl<'r> MimePart<'r> {
     }
 
     pub(crate) fn subject(&self) -> Option<&str> {
-        self.headers.as_ref()?.subject()
+        self.headers.as_ref()?.subject().filter(|subject| !subject.is_empty())
     }
 
     /// Returns the type and subtype in lower case.
     pub(crate) fn media_type(&self) -> String {
-        match self.headers.as_ref().and_then(MimeHeaders::content_type) {
+        match self.headers.as_ref().and_then(Message::content_type) {
             Some(known) => format!("{}/{}", known.ctype(), known.subtype().unwrap_or("plain")).to_ascii_lowercase(),
             None => "text/plain".to_owned(),
         }
@@ -73,29 +70,18 @@ impl<'r> MimePart<'r> {
     /// Returns the name of the file or else its media type, unless the part belongs to the body.
     pub(crate) fn attachment_name(&self) -> Option<String> {
         let media_type = self.media_type();
-        let name = self.headers.as_ref().and_then(MimeHeaders::attachment_name);
+        let name = self.headers.as_ref().and_then(Message::attachment_name);
         // A multipart is a leaf only if its boundary is wrong, and must then be read as text.
         let is_text =
             ["text/plain", "text/html"].contains(&media_type.as_str()) || media_type.starts_with("multipart/");
         name.map(str::to_owned).or((!is_text).then_some(media_type))
     }
 
-    /// Decodes the body. Bytes that cannot be decoded are kept as they are.
+    /// Decodes the body as far as that is possible. An unknown character set is read as UTF-8.
     pub(crate) fn text(&self) -> String {
         let body = prefix(self.body, TEXT_BYTES_MAX);
-        let headers = self.headers.as_ref();
-        let encoding = headers.and_then(MimeHeaders::content_transfer_encoding).map(str::to_ascii_lowercase);
-        let decoded = match encoding.as_deref() {
-            Some("base64") => base64_decode(body),
-            Some("quoted-printable") => quoted_printable_decode(body),
-            _ => None,
-        };
-        let bytes = decoded.map_or(Cow::Borrowed(body), Cow::Owned);
-        let text = match self.parameter("charset").and_then(|charset| charset_decoder(charset.as_bytes())) {
-            Some(decode) => decode(&bytes),
-            None => String::from_utf8_lossy(&bytes).into_owned(),
-        };
-        text.replace("\r\n", "\n")
+        let bytes = self.headers.as_ref().map_or(body.into(), |headers| headers.root_part().encoding().decode(body));
+        charsets::decode(self.parameter("charset").unwrap_or_default().as_bytes(), &bytes).replace("\r\n", "\n")
     }
 
     fn parameter(&self, name: &str) -> Option<&str> {
@@ -105,7 +91,7 @@ impl<'r> MimePart<'r> {
     fn add_leaves(self, depth: usize, parts_left: &mut usize, leaves: &mut Vec<Self>) {
         let media_type = self.media_type();
         let boundary = self.parameter("boundary").filter(|_| media_type.starts_with("multipart/") && depth < DEPTH_MAX);
-        let children = boundary.map(|boundary| split(self.body, boundary, *parts_left)).unwrap_or_default();
+        let children = boundary.map_or_default(|boundary| split(self.body, boundary, *parts_left));
         if children.is_empty() {
             return leaves.push(self);
         }

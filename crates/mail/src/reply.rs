@@ -1,6 +1,6 @@
 //! Reads an email that a person or an autoresponder has written.
 
-use mail_parser::parsers::MessageStream;
+use mail_parser::HeaderForm;
 
 use crate::mime::MimePart;
 
@@ -47,7 +47,7 @@ fn decoded(name: &str, value: &str) -> String {
         return value.to_owned();
     }
     let line = format!("{value}\n");
-    MessageStream::new(line.as_bytes()).parse_unstructured().as_text().unwrap_or(value).to_owned()
+    HeaderForm::Text.parse(line.as_bytes()).value().as_text().unwrap_or(value).to_owned()
 }
 
 /// Whether the names and values of an email's headers mark it as automatic.

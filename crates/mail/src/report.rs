@@ -126,7 +126,7 @@ pub(crate) fn read(email: &MimePart<'_>, parts: &[MimePart<'_>], text: &str) -> 
     } else {
         return None;
     };
-    let original_recipients = original.first("to").map(addresses_in).unwrap_or_default();
+    let original_recipients = original.first("to").map_or_default(addresses_in);
     let quoted = [original, feedback.unwrap_or_default(), Fields::new(text)];
     let quoted = |names: [&'static str; 2]| quoted.iter().flat_map(move |fields| names.map(|name| fields.first(name)));
     let parent = email.header("references").and_then(|ids| ids.split_whitespace().next_back());

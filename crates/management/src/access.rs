@@ -154,7 +154,7 @@ fn parse_duration(field: &'static str, milliseconds: i64) -> Result<SignedDurati
 
 fn issued_key_to_pb(key: ApiKey, secret: String) -> pb::IssuedKey {
     let described = Some(key_to_pb(&key));
-    let signing_secret = key.browser.map(|browser| browser.signing.0).unwrap_or_default();
+    let signing_secret = key.browser.map_or_default(|browser| browser.signing.0);
     pb::IssuedKey { key: described, secret, signing_secret }
 }
 

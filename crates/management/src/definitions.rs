@@ -299,5 +299,5 @@ fn keep_page(names: &mut Vec<DocumentKey>, after: Option<&str>, size: usize, lis
     let has_more = names.len() > size;
     names.truncate(size);
     let last = names.last().filter(|_| has_more);
-    last.map(|(kind, id)| page::encode_token(list, &format!("{kind}/{id}"))).unwrap_or_default()
+    last.map_or_default(|(kind, id)| page::encode_token(list, &format!("{kind}/{id}")))
 }

@@ -125,7 +125,7 @@ impl ImageService {
 
     fn to_pb(&self, image: &ImageRecord) -> pb::Image {
         let ImageRecord { id, file_name, bytes, uploaded_at } = image.clone();
-        let url = self.0.links.url.as_ref().map(|url| format!("{url}{IMAGES}{id}")).unwrap_or_default();
+        let url = self.0.links.url.as_ref().map_or_default(|url| format!("{url}{IMAGES}{id}"));
         pb::Image { id, url, file_name, bytes, upload_time: Some(instant::to_pb(uploaded_at)) }
     }
 }

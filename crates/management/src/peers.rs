@@ -115,7 +115,7 @@ impl pb::peer_service_server::PeerService for PeerService {
             let missing = || ClusterError::unavailable(format!("this node has no replica of shard {shard}"));
             let served = self.leadership.shards.get(ShardId(shard)).ok_or_else(missing)?;
             let checksum = deadline.run(checksum_here(&served, index)).await?;
-            let checksum = checksum.map(|checksum| checksum.to_vec().into()).unwrap_or_default();
+            let checksum = checksum.map_or_default(|checksum| checksum.to_vec().into());
             Ok(pb::ChecksumResponse { checksum })
         })
         .await

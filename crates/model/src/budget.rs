@@ -73,7 +73,7 @@ impl Budget {
             BudgetPeriod::Week => (day.saturating_sub(day.weekday().to_monday_zero_offset().days()), 1.week()),
             BudgetPeriod::Month => (day.first_of_month(), 1.month()),
         };
-        let midnight = |day: jiff::civil::Date| day.to_zoned(zone.clone()).ok().map(|zoned| zoned.timestamp());
+        let midnight = |day: jiff::civil::Date| day.to_zoned_datetime(zone.clone()).ok().map(|zoned| zoned.timestamp());
         Some(midnight(first)?..midnight(first.saturating_add(length))?)
     }
 

@@ -33,7 +33,7 @@ impl CustomerSet {
         };
         let lists = match profile.trusted_trait(LISTS_TRAIT) {
             Some(Value::List(names)) => &names[..],
-            single => single.map(std::slice::from_ref).unwrap_or_default(),
+            single => single.map_or_default(std::slice::from_ref),
         };
         let group = profile.trusted_trait(GROUP_TRAIT).and_then(|group| name(group.at(["id"])?));
         lists.iter().filter_map(name).map(Self::List).chain(group.map(Self::Group)).collect()

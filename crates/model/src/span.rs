@@ -113,7 +113,7 @@ fn add(units: &jiff::Span, duration: Option<SignedDuration>, instant: Timestamp,
     let limit = if units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
     let sum = match duration {
         Some(duration) => instant.checked_add(duration),
-        None => instant.to_zoned(zone.clone()).checked_add(*units).map(|zoned| zoned.timestamp()),
+        None => instant.to_zoned_datetime(zone.clone()).checked_add(*units).map(|zoned| zoned.timestamp()),
     };
     sum.map_or(limit, crate::time::to_millis)
 }

@@ -281,9 +281,9 @@ impl SuppressionRecord {
             _ => None,
         };
         let names: Vec<&str> = causes.iter().map(|cause| cause.name()).collect();
-        let scope_name = scope.map(SuppressionScope::to_string).unwrap_or_default();
+        let scope_name = scope.map_or_default(SuppressionScope::to_string);
         // The hash includes the time, because the id of an imported row is often just the contact's id.
-        let time = statement.at.map(Timestamp::as_millisecond).unwrap_or_default();
+        let time = statement.at.map_or_default(Timestamp::as_millisecond);
         let hash =
             xxh3_64(format!("{}\0{time}\0{is_active}\0{}\0{scope_name}", statement.id, names.join(",")).as_bytes());
         let matches = |entry: &&SuppressionEntry| {

@@ -165,103 +165,158 @@ macro_rules! text_id {
 
 text_id!(
     /// Identifies a customer. The inputs of one customer are processed in order.
-    CustomerId, "customer_id", 256, Pseudonym::of
+    CustomerId,
+    "customer_id",
+    256,
+    Pseudonym::of
 );
 text_id!(
     /// The client's id for an event, by which retries are deduplicated. It is unrelated to outbound messages.
-    MessageId, "message_id", 256, Masked
+    MessageId,
+    "message_id",
+    256,
+    Masked
 );
 text_id!(
     /// A journey, as its author named it.
-    JourneyId, "journey id", 128
+    JourneyId,
+    "journey id",
+    128
 );
 text_id!(
     /// A step of a journey; stable across versions.
-    StepId, "step id", 128
+    StepId,
+    "step id",
+    128
 );
 text_id!(
     /// A segment of customers.
-    SegmentId, "segment id", 128
+    SegmentId,
+    "segment id",
+    128
 );
 text_id!(
     /// A governance policy.
-    PolicyId, "policy id", 128
+    PolicyId,
+    "policy id",
+    128
 );
 text_id!(
     /// A message template.
-    TemplateId, "template id", 128
+    TemplateId,
+    "template id",
+    128
 );
 text_id!(
     /// A subscription topic.
-    TopicId, "topic id", 128
+    TopicId,
+    "topic id",
+    128
 );
 text_id!(
     /// A consent purpose.
-    PurposeId, "purpose id", 128
+    PurposeId,
+    "purpose id",
+    128
 );
 text_id!(
     /// A source of events.
-    SourceId, "source id", 64
+    SourceId,
+    "source id",
+    64
 );
 text_id!(
     /// A quantity that is measured from events, such as the time to a first order.
-    MeasureId, "measure id", 64
+    MeasureId,
+    "measure id",
+    64
 );
 text_id!(
     /// A score: a sum of points for the rules that a customer matches.
-    ScoreId, "score id", 64
+    ScoreId,
+    "score id",
+    64
 );
 text_id!(
     /// A classifier, which labels the text in events.
-    ClassifierId, "classifier id", 64
+    ClassifierId,
+    "classifier id",
+    64
 );
 text_id!(
     /// A recommender of catalog items.
-    RecommenderId, "recommender id", 64
+    RecommenderId,
+    "recommender id",
+    64
 );
 text_id!(
     /// A sync, which keeps an external list equal to a segment.
-    SyncId, "sync id", 64
+    SyncId,
+    "sync id",
+    64
 );
 text_id!(
     /// A fit: the parameters that Baton has learned for one model.
-    FitId, "fit id", 400
+    FitId,
+    "fit id",
+    400
 );
 text_id!(
     /// A catalog of items that messages show.
-    CatalogId, "catalog id", 64
+    CatalogId,
+    "catalog id",
+    64
 );
 text_id!(
     /// A pool of single-use codes.
-    PoolId, "pool id", 64
+    PoolId,
+    "pool id",
+    64
 );
 text_id!(
     /// An item of a catalog, such as a product.
-    ItemId, "item id", 256, Masked
+    ItemId,
+    "item id",
+    256,
+    Masked
 );
 text_id!(
     /// A channel on which messages are sent, such as `email`.
-    ChannelId, "channel id", 64
+    ChannelId,
+    "channel id",
+    64
 );
 text_id!(
     /// The name of an event, such as `Order Completed`.
-    EventName, "event name", 256
+    EventName,
+    "event name",
+    256
 );
 text_id!(
     /// A support ticket, as the ticket system named it.
-    TicketId, "ticket_id", 256, Masked
+    TicketId,
+    "ticket_id",
+    256,
+    Masked
 );
 text_id!(
     /// The value of an enrolment's correlation key, such as a cart id.
-    CorrelationKey, "correlation key", 256, Masked
+    CorrelationKey,
+    "correlation key",
+    256,
+    Masked
 );
 text_id!(
     /// The name of a journey's owner or of an operator.
-    Owner, "owner", 128
+    Owner,
+    "owner",
+    128
 );
 text_id!(
     /// The name of an API key.
-    KeyName, "key name", 64
+    KeyName,
+    "key name",
+    64
 );
 
 impl CustomerId {

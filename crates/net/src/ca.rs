@@ -89,7 +89,9 @@ fn distinguished_name(name: &str) -> DistinguishedName {
 }
 
 fn with_validity(mut params: CertificateParams, now: Timestamp, lifetime: SignedDuration) -> CertificateParams {
-    params.not_before = SystemTime::from(saturating_add(now, BACKDATED)).into();
-    params.not_after = SystemTime::from(saturating_add(now, lifetime)).into();
+    let after =
+        |duration| SystemTime::try_from(saturating_add(now, duration)).expect("Unix can represent every timestamp");
+    params.not_before = after(BACKDATED).into();
+    params.not_after = after(lifetime).into();
     params
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
-use rustls::crypto::ring::default_provider;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -162,7 +162,7 @@ impl LoadedTls {
         let chain = certificate.certificates()?;
         let secret = key.key()?;
         let roots = Arc::new(authority.root_store()?);
-        let provider = Arc::new(default_provider());
+        let provider = crypto_provider();
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
         let verifier = verifier.map_err(|error| authority.error(error))?;
         let own = CertificateChain { leaf: chain[0].clone(), intermediates: chain[1..].to_vec() };
@@ -227,16 +227,14 @@ impl CertificateChain {
     fn expiry_of_signer(&self, ca: CertificateDer<'static>) -> Option<UnixTime> {
         let mut roots = RootCertStore::empty();
         roots.add(ca.clone()).ok()?;
-        let verifier =
-            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider())).build().ok()?;
+        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), crypto_provider()).build().ok()?;
         verifier.verify_client_cert(&self.leaf, &self.intermediates, UnixTime::now()).ok()?;
         Self { leaf: ca, intermediates: Vec::new() }.expiry(&*verifier)
     }
 
     fn verify_for_host(&self, host: &str, roots: &Arc<RootCertStore>) -> Result<(), Error> {
         let name = ServerName::try_from(host).map_err(|_| CertificateError::NotValidForName)?;
-        let verifier =
-            WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), Arc::new(default_provider())).build();
+        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), crypto_provider()).build();
         let verifier = verifier.map_err(|error| Error::General(error.to_string()))?;
         verifier.verify_server_cert(&self.leaf, &self.intermediates, &name, &[], UnixTime::now()).map(drop)
     }
@@ -267,4 +265,9 @@ pub(crate) fn explain(error: &Error) -> String {
 
 fn instant(time: UnixTime) -> Option<Timestamp> {
     Timestamp::from_second(i64::try_from(time.as_secs()).ok()?).ok()
+}
+
+#[expect(deprecated, reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange")]
+pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }

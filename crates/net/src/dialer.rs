@@ -11,7 +11,7 @@ use std::time::Duration;
 use baton_model::access::CallerTransport;
 use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
-use rustls::crypto::ring::default_provider;
+
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::{TcpStream, UnixStream};
@@ -85,8 +85,8 @@ impl TrustedCas {
     }
 
     fn from_roots(roots: RootCertStore) -> Self {
-        let builder =
-            ClientConfig::builder_with_provider(Arc::new(default_provider())).with_safe_default_protocol_versions();
+        let builder = ClientConfig::builder_with_provider(crate::certificates::crypto_provider())
+            .with_safe_default_protocol_versions();
         let mut config =
             builder.expect("ring has the default versions").with_root_certificates(roots).with_no_client_auth();
         config.alpn_protocols = vec![b"h2".to_vec()];

@@ -377,7 +377,7 @@ fn shift<T: Copy + Default + AddAssign + SubAssign>(
 fn moves_between(before: &ClusterLayout, after: &ClusterLayout) -> Vec<ReplicaMove> {
     let mut moves = Vec::new();
     for (shard, nodes) in &after.shards {
-        let old = before.shards.get(shard).map(Vec::as_slice).unwrap_or_default();
+        let old = before.shards.get(shard).map_or_default(Vec::as_slice);
         let mut gone = old.iter().copied().filter(|node| !nodes.contains(node));
         let new = nodes.iter().copied().filter(|node| !old.contains(node));
         moves.extend(new.map(|to| ReplicaMove { shard: *shard, from: gone.next(), to }));

@@ -233,7 +233,7 @@ impl RecipeCompiler<'_> {
             self.require(is_name && !is_taken && !name.ends_with("_file"), field, &message);
             keys.insert(name.clone(), key);
         }
-        let (hidden, shown) = main.auth.as_ref().map(crate::RecipeAuth::keys).unwrap_or_default();
+        let (hidden, shown) = main.auth.as_ref().map_or_default(crate::RecipeAuth::keys);
         let auth = format!("{request_field}.auth");
         let of_auth = hidden.iter().chain(&shown).map(|name| (auth.as_str(), *name));
         for (field, name) in of_auth.chain(document.secrets.iter().map(|name| ("secrets", name))) {

@@ -132,6 +132,7 @@ impl Provider for WebhookProvider {
 /// Configures a client that connects only to the URL's host, without redirects or proxies.
 pub(crate) fn client(connect_timeout: Duration, timeout: Duration) -> ClientBuilder {
     // This fails only if a crypto provider is already installed, and the build contains just this one.
+    #[expect(deprecated, reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     Client::builder()
         .redirect(redirect::Policy::none())

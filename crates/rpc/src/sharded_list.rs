@@ -72,7 +72,7 @@ impl<I: Ord + Clone + Display, T> ShardedPage<I, T> {
 
     /// Returns the items and the token of the next page, which is empty on the last page.
     pub fn into_items_and_token(self, list: &str) -> (Vec<T>, String) {
-        let token = self.end.map(|end| page::encode_token(list, &format_cursor(&end))).unwrap_or_default();
+        let token = self.end.map_or_default(|end| page::encode_token(list, &format_cursor(&end)));
         (self.items.into_iter().map(|(_, item)| item).collect(), token)
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn parse(line: &ScenarioLine, kind: EventKind, now: Timestamp, zone: 
     let name = if kind == EventKind::Track { line.phrase() } else { kind.name().to_owned() };
     let named = |name: &str| line.named.get(name);
     // A time of day is on the date of the line, so that it can be in the past.
-    let today = now.to_zoned(zone.clone()).start_of_day()?.timestamp();
+    let today = now.to_zoned_datetime(zone.clone()).start_of_day()?.timestamp();
     let from = |text: &str| if text.starts_with(['+', '-']) { now } else { today };
     let instant = |name: &str| named(name).map(|text| times::parse(text, from(text), zone)).transpose();
     let id = named("@id").cloned().unwrap_or_else(|| format!("line-{}", line.number));

@@ -128,7 +128,7 @@ pub(crate) fn from_record(
         }
         DecisionOutcome::GoalReached { enrolled, value } => {
             ObservedDecision::new(at, "goal", &[enrolled.journey.as_str()])
-                .with("value", value.as_ref().map(ToString::to_string).unwrap_or_default())
+                .with("value", value.as_ref().map_or_default(ToString::to_string))
         }
         DecisionOutcome::Send { send, enrolled, step, channel, fate: change } => {
             let found = find(*send);
@@ -137,7 +137,7 @@ pub(crate) fn from_record(
             observed.words = vec![vec![channel.as_str().to_owned()], vec![step.as_str().to_owned(), template]];
             observed
                 .with("id", send.to_string())
-                .with("visit", found.map(|send| send.visit.to_string()).unwrap_or_default())
+                .with("visit", found.map_or_default(|send| send.visit.to_string()))
                 .with("journey", enrolled.journey.as_str())
         }
         DecisionOutcome::NoSend { step, reason, .. } => {

@@ -99,7 +99,7 @@ fn failure(scenario: &Scenario, line: Option<&ScenarioLine>, error: &anyhow::Err
     ScenarioError {
         path: scenario.path.clone(),
         line: line.map_or(1, |line| line.number),
-        text: line.map(|line| line.text.clone()).unwrap_or_default(),
+        text: line.map_or_default(|line| line.text.clone()),
         message: format!("{error:#}"),
     }
 }

@@ -65,7 +65,7 @@ fn is_close(instant: Timestamp, expected: Timestamp) -> bool {
 
 /// Formats an instant as a local time.
 pub(crate) fn display(instant: Timestamp, zone: &TimeZone) -> String {
-    let local = instant.to_zoned(zone.clone());
+    let local = instant.to_zoned_datetime(zone.clone());
     let millis = if local.millisecond() == 0 { "" } else { "%.3f" };
     local.strftime(&format!("%a %Y-%m-%dT%H:%M:%S{millis}")).to_string()
 }

@@ -252,8 +252,7 @@ impl PayloadMapper<'_> {
             self.items += 1;
             return self.check_bounds();
         }
-        let first_fault =
-            first_fault.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
+        let first_fault = first_fault.map_or_default(|(number, fault)| format!(" (events[{number}].when: {fault})"));
         self.skip_item(SkippedItemKind::Unmatched, position, &format!("no entry in `events` matches{first_fault}"))
     }
 

@@ -92,7 +92,7 @@ impl StatsCalendar {
 
     fn midnight(&self, day: Date) -> Timestamp {
         let end_of_time = if day.year() < 0 { Timestamp::MIN } else { Timestamp::MAX };
-        day.to_zoned(self.zone.clone()).map_or(end_of_time, |midnight| midnight.timestamp())
+        day.to_zoned_datetime(self.zone.clone()).map_or(end_of_time, |midnight| midnight.timestamp())
     }
 }
 

@@ -69,7 +69,7 @@ impl RowChunk {
         if self.format == FORMAT_COMPRESSED {
             return self;
         }
-        Self { format: FORMAT_COMPRESSED, body: lz4_flex::compress_prepend_size(&self.body).into(), ..self }
+        Self { format: FORMAT_COMPRESSED, body: lz4_flex::block::compress_prepend_size(&self.body).into(), ..self }
     }
 
     /// Returns the encoded length in bytes.
@@ -158,7 +158,7 @@ fn decompress(body: &[u8]) -> Result<Bytes, ChunkError> {
     if size > BODY_BYTES_MAX as usize {
         return Err(ChunkError::Malformed);
     }
-    lz4_flex::decompress(compressed, size).map(Bytes::from).map_err(|_| ChunkError::Malformed)
+    lz4_flex::block::decompress(compressed, size).map(Bytes::from).map_err(|_| ChunkError::Malformed)
 }
 
 fn checksum(header: &[u8], body: &[u8]) -> u32 {

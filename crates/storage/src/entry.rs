@@ -36,7 +36,8 @@ pub fn encode(entry: &GroupEntry) -> Bytes {
     };
     let mut bytes = Vec::with_capacity(estimate_encoded_length(entry));
     bytes.push(VERSION);
-    postcard::to_extend(&stored, bytes).expect("serialising numbers and bytes to a vector cannot fail").into()
+    postcard::to_extend(&stored, &mut bytes).expect("serialising numbers and bytes to a vector cannot fail");
+    bytes.into()
 }
 
 /// Decodes an entry. Keys and values share the memory of `bytes`.
@@ -90,7 +91,7 @@ pub enum DecodeEntryError {
     },
     /// The input is truncated or contains an invalid value.
     #[error("a log entry cannot be read")]
-    Malformed(#[from] postcard::Error),
+    Malformed(#[from] postcard::DeserializerError<postcard::UnexpectedEnd, !>),
     /// Extra bytes follow the entry.
     #[error("a log entry is followed by {}", counted(.count, "extra byte"))]
     TrailingBytes {

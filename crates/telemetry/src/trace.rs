@@ -56,12 +56,12 @@ impl Trace {
 
     /// Starts a span for work on this node.
     pub fn child(&self, name: &'static str) -> Span {
-        self.context().map(|parent| Span::start(name, SpanKind::Internal, &parent)).unwrap_or_default()
+        self.context().map_or_default(|parent| Span::start(name, SpanKind::Internal, &parent))
     }
 
     /// Starts a span for a request to another process.
     pub fn client(&self, name: &'static str) -> Span {
-        self.context().map(|parent| Span::start(name, SpanKind::Client, &parent)).unwrap_or_default()
+        self.context().map_or_default(|parent| Span::start(name, SpanKind::Client, &parent))
     }
 
     /// The W3C header with which another process continues this trace.

@@ -100,7 +100,7 @@ impl LiquidFilter {
             return Ok(filter);
         }
         let names: Vec<&str> = FILTERS.iter().map(|filter| filter.name).collect();
-        let advice = closest_name(name, &names).map(|meant| format!(": did you mean `{meant}`?")).unwrap_or_default();
+        let advice = closest_name(name, &names).map_or_default(|meant| format!(": did you mean `{meant}`?"));
         Err(format!("unknown filter `{name}`{advice}"))
     }
 

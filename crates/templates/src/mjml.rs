@@ -64,8 +64,11 @@ fn check_outline(mjml: &str, shape: MjmlShape) -> Result<(), LiquidError> {
     if shape == MjmlShape::Fragment {
         return Ok(());
     }
-    parse(&skeleton)?.warnings.first().map_or(Ok(()), |warning| {
+    parse(&skeleton)?.warnings.iter().try_for_each(|warning| {
         let reason = match warning.kind {
+            // Published templates may repeat an attribute.
+            WarningKind::DuplicateAttribute => return Ok(()),
+            WarningKind::UnexpectedElement => "is not allowed here: move it, or remove it",
             WarningKind::UnexpectedAttribute => "has an unsupported attribute: remove it",
             WarningKind::InlineStyleUnsupported => {
                 "cannot be inlined: remove `inline`, or use `style` attributes in the HTML"

@@ -20,7 +20,7 @@ pub(crate) fn find(part: TemplatePart<'_>) -> Vec<(usize, &'static str)> {
 }
 
 fn problem(call: &FilterCall, is_translated: bool) -> Option<&'static str> {
-    let format = call.arguments.first().and_then(LiquidExpression::literal).map(|it| it.to_text()).unwrap_or_default();
+    let format = call.arguments.first().and_then(LiquidExpression::literal).map_or_default(|it| it.to_text());
     let prints = |letters: &str| {
         let mut directives = format.split('%').skip(1).filter_map(|rest| rest.chars().find(char::is_ascii_alphabetic));
         directives.any(|letter| letters.contains(letter))

@@ -15,7 +15,7 @@ pub fn to_pb(customer: &CustomerId, profile: &Profile, conversation: &Conversati
         state: conversation.state.name().to_owned(),
         state_time: Some(instant::to_pb(conversation.since)),
         revision: conversation.revision,
-        owner: conversation.owner.as_ref().map(ToString::to_string).unwrap_or_default(),
+        owner: conversation.owner.as_ref().map_or_default(ToString::to_string),
         pauses: conversation.pause().is_some(),
         pause_end_time: conversation.pause().and_then(|pause| pause.until).map(instant::to_pb),
         ..Default::default()

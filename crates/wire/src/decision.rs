@@ -79,7 +79,7 @@ fn with_verdict(mut message: pb::DecisionRecord, verdict: &DecisionOutcome) -> p
             with_reason(pb::DecisionRecord { journey: journey.to_string(), ..message }, reason)
         }
         DecisionOutcome::StepLeft { enrolled, step, visit, to, by } => {
-            let next_step = to.as_ref().map(ToString::to_string).unwrap_or_default();
+            let next_step = to.as_ref().map_or_default(ToString::to_string);
             let message =
                 pb::DecisionRecord { step: step.to_string(), visit: visit.0, next_step, way: by.clone(), ..message };
             with_enrolled(message, enrolled)
@@ -90,7 +90,7 @@ fn with_verdict(mut message: pb::DecisionRecord, verdict: &DecisionOutcome) -> p
             with_enrolled(message, enrolled)
         }
         DecisionOutcome::Exited { enrolled, step, reason, goal } => {
-            let step = step.as_ref().map(ToString::to_string).unwrap_or_default();
+            let step = step.as_ref().map_or_default(ToString::to_string);
             with_enrolled(pb::DecisionRecord { step, reason: reason.clone(), goal: *goal, ..message }, enrolled)
         }
         DecisionOutcome::GoalReached { enrolled, value } => {

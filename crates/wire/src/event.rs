@@ -157,7 +157,7 @@ impl CustomerEvent {
             r#type: kind_to_pb(event.kind).into(),
             name: name_to_pb(event.kind, &event.name),
             timestamp: timestamp.unwrap_or_default(),
-            sent_at: event.sent_at.map(|instant| instant.to_string()).unwrap_or_default(),
+            sent_at: event.sent_at.map_or_default(|instant| instant.to_string()),
             properties,
             context,
             traits,
@@ -165,7 +165,7 @@ impl CustomerEvent {
             properties_json,
             context_json,
             traits_json,
-            former_message_id: event.former_message_id.map(|id| id.to_string()).unwrap_or_default(),
+            former_message_id: event.former_message_id.map_or_default(|id| id.to_string()),
             anonymous_id: String::new(),
         }
     }

@@ -216,7 +216,7 @@ pub fn loss(partition: &pb::PartitionStatus) -> Option<String> {
 }
 
 pub(crate) fn format_time(time: Option<google::Timestamp>) -> String {
-    time.and_then(|time| instant::from_pb(time).ok()).map(|time| time.to_string()).unwrap_or_default()
+    time.and_then(|time| instant::from_pb(time).ok()).map_or_default(|time| time.to_string())
 }
 
 #[cfg(test)]

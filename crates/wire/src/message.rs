@@ -57,8 +57,8 @@ pub fn to_pb(customer: &CustomerId, send: &OutboundMessage) -> pb::Message {
         priority: send.kind.priority.into(),
         state: state(&send.state).to_owned(),
         state_time: state_time(send).map(instant::to_pb),
-        reason: reason.map(|reason| reason.code.as_str().to_owned()).unwrap_or_default(),
-        detail: reason.map(|reason| reason.detail.clone()).unwrap_or_default(),
+        reason: reason.map_or_default(|reason| reason.code.as_str().to_owned()),
+        detail: reason.map_or_default(|reason| reason.detail.clone()),
         decide_time: Some(instant::to_pb(send.decided_at)),
         deliver_time: engagement.delivered.map(instant::to_pb),
         open_time: engagement.opened.map(instant::to_pb),
@@ -72,7 +72,7 @@ pub fn to_pb(customer: &CustomerId, send: &OutboundMessage) -> pb::Message {
         attempts: Vec::new(),
         resend_of: String::new(),
         retried_as: String::new(),
-        refused_by: reason.map(|reason| reason.name().to_owned()).unwrap_or_default(),
+        refused_by: reason.map_or_default(|reason| reason.name().to_owned()),
     }
 }
 

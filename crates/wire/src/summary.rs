@@ -57,7 +57,7 @@ pub fn record(record: &DecisionRecord) -> String {
             format!("{}: moved from version {from} to version {version} at {step}{to}", enrolled.journey)
         }
         DecisionOutcome::Exited { enrolled, step, reason, goal } => {
-            let at_step = step.as_ref().map(|step| format!(" at {step}")).unwrap_or_default();
+            let at_step = step.as_ref().map_or_default(|step| format!(" at {step}"));
             let goal = if *goal { ", goal reached" } else { "" };
             // If a refused message caused the exit, show the check that refused it.
             let refused = record.checks.iter().find(|check| !check.passed && check.name == "message");
@@ -65,7 +65,7 @@ pub fn record(record: &DecisionRecord) -> String {
             format!("left {}{at_step}: {reason}{goal}", enrolled.journey)
         }
         DecisionOutcome::GoalReached { enrolled, value } => {
-            let worth = value.as_ref().map(|value| format!(", worth {}", plain(value))).unwrap_or_default();
+            let worth = value.as_ref().map_or_default(|value| format!(", worth {}", plain(value)));
             format!("reached the goal of {}{worth}", enrolled.journey)
         }
         DecisionOutcome::Send { channel, step, fate: status, .. } => send(channel, step, status, record.next),
@@ -79,7 +79,7 @@ pub fn record(record: &DecisionRecord) -> String {
 }
 
 fn send(channel: &ChannelId, step: &StepId, status: &SendStatusChange, next: Option<Timestamp>) -> String {
-    let until = next.map(|next| format!(" until {next}")).unwrap_or_default();
+    let until = next.map_or_default(|next| format!(" until {next}"));
     match status {
         SendStatusChange::Released => format!("{channel} {step} released for delivery"),
         SendStatusChange::Deferred(reason) => format!("{channel} {step} deferred{until}: {reason}"),

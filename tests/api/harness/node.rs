@@ -195,7 +195,6 @@ impl NodeProcess {
 }
 
 impl Drop for NodeProcess {
-    #[expect(clippy::print_stderr, reason = "a failing test prints where its files are")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.directory.disable_cleanup(true);

@@ -167,7 +167,7 @@ async fn a_later_export_follows_customers_and_keeps_their_corrections() {
     let import = async |rows: &str| {
         let path = shop.file("list.csv", format!("email,newsletter,name\n{rows}"));
         let saved: jiff::Timestamp = "2026-03-01T00:00:00Z".parse().unwrap();
-        std::fs::File::open(&path).unwrap().set_modified(saved.into()).unwrap();
+        std::fs::File::open(&path).unwrap().set_modified(saved.try_into().unwrap()).unwrap();
         shop.json(&format!("customer import {path}")).await
     };
     for id in ["a", "b"] {

@@ -91,7 +91,6 @@ impl OperatorShell {
 }
 
 impl Drop for OperatorShell {
-    #[expect(clippy::print_stderr, reason = "the logs follow the message of the panic")]
     fn drop(&mut self) {
         if std::thread::panicking() {
             eprintln!("{}", self.try_run("tail -n 20 hosts/*/log").unwrap_or_else(|output| output));

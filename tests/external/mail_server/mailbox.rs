@@ -112,7 +112,10 @@ async fn reading_resumes_after_a_restore(servers: &MailServers, backup: &Path) {
     servers.deliver("From: early-bird@example.org\n\nIs the shop down?").await;
     let moved = servers.exim.directory.path().join("mailboxes/shop/new/moved");
     std::fs::write(&moved, "From: erased@example.org\n\nForget me.").unwrap();
-    std::fs::File::open(moved).unwrap().set_modified((now() - SignedDuration::from_hours(2)).into()).unwrap();
+    std::fs::File::open(moved)
+        .unwrap()
+        .set_modified((now() - SignedDuration::from_hours(2)).try_into().unwrap())
+        .unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());
     caller.run("cluster kill-switch --everything --reason restored").await;

@@ -93,7 +93,7 @@ impl World {
         let complete = |(index, event): (usize, pb::Event)| pb::Event {
             customer_id: self.customer_id(sent.id),
             message_id: format!("{}-{index}", sent.step),
-            timestamp: sent.before_step.map(|step| timestamp(step).to_string()).unwrap_or_default(),
+            timestamp: sent.before_step.map_or_default(|step| timestamp(step).to_string()),
             historical: sent.event == Event::HistoricalOptIn,
             ..event
         };

@@ -71,8 +71,7 @@ fn a_timer_of_a_busy_customer_fires_later_and_blocks_no_others() {
     fixture.replica.resume_reads();
     fixture.wait(waiting).unwrap();
     fixture.until("the timer fires", || {
-        let ledger =
-            fixture.stored_customer("ana").map(|ana| format!("{:?}", ana.sections().ledger)).unwrap_or_default();
+        let ledger = fixture.stored_customer("ana").map_or_default(|ana| format!("{:?}", ana.sections().ledger));
         ledger.contains("later")
     });
 }

@@ -44,7 +44,7 @@ impl ConversationService {
         let library = self.messages.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let conversation = customer.conversation.clone();
-        let written_on = conversation.latest.map(|latest| latest.channel_type).unwrap_or_default();
+        let written_on = conversation.latest.map_or_default(|latest| latest.channel_type);
         let named = last_received(customer, &written_on).and_then(|event| event.properties.text("channel"));
         let mut channels: Vec<_> =
             taxonomy.channels.values().filter(|channel| CHANNEL_TYPES.contains(&channel.kind.name())).collect();
@@ -128,7 +128,7 @@ impl ConversationService {
         let property = |name| received.and_then(|event| event.properties.text(name));
         let email_id = property("email_id").unwrap_or_default();
         [
-            ("from", from.map(|from| with_display_name(&from, sender_name)).unwrap_or_default()),
+            ("from", from.map_or_default(|from| with_display_name(&from, sender_name))),
             ("reply_to", previous.reply_to),
             ("subject", reply_subject(property("subject").unwrap_or(&previous.subject))),
             ("in_reply_to", message_ids(email_id)),

@@ -101,7 +101,7 @@ impl CustomerService {
             }
             page.suppressions = self.suppressions_of(&profile).await?;
         }
-        page.next_page_token = next.map(|next| page::encode_token(&list, &next.encode())).unwrap_or_default();
+        page.next_page_token = next.map_or_default(|next| page::encode_token(&list, &next.encode()));
         Ok(page)
     }
 
@@ -222,7 +222,7 @@ fn messages(
         if let Some(RenderInputs { address, traits, event, captured, vars, .. }) =
             render_inputs(records, customer.id(), id)?
         {
-            let event = event.map(|event| event.properties.to_fields()).unwrap_or_default();
+            let event = event.map_or_default(|event| event.properties.to_fields());
             let maps = [("traits", traits), ("event", event), ("captured", captured), ("vars", vars)];
             let values =
                 maps.map(|(name, map)| (name, Value::Map(map))).into_iter().chain([("to", Value::String(address))]);

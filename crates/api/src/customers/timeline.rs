@@ -45,7 +45,7 @@ impl CustomerService {
         if entries.is_empty() && before.is_none() {
             return Err(no_customer(&customer).into());
         }
-        let next_page_token = next.map(|next| page::encode_token(&list, &next.to_string())).unwrap_or_default();
+        let next_page_token = next.map_or_default(|next| page::encode_token(&list, &next.to_string()));
         Ok(pb::TimelineResponse { entries, next_page_token, staleness: age.map(staleness_to_pb) })
     }
 
@@ -138,7 +138,7 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
             other(format!("{by} resent {send} as {new_send}: {reason}"))
         }
         HistoryInput::JourneyEnded { journey, key, by, reason } => {
-            let key = key.map(|key| format!(" with correlation key {key}")).unwrap_or_default();
+            let key = key.map_or_default(|key| format!(" with correlation key {key}"));
             other(format!("{by} ended journey {journey}{key}: {reason}"))
         }
         HistoryInput::Approved { enrolment, approved, by, reason, .. } => {
@@ -182,7 +182,7 @@ fn merge_step(step: &MergeStep) -> String {
 }
 
 fn event_entry(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
-    let sent_as = merged_from(&event.context).map(|id| format!(" (as {id})")).unwrap_or_default();
+    let sent_as = merged_from(&event.context).map_or_default(|id| format!(" (as {id})"));
     pb::TimelineEntry {
         event: Some(stored_event::with_traits(customer, event, traits)),
         summary: summary::event(event, traits) + &sent_as,

@@ -62,7 +62,7 @@ impl LocalEvents {
             }
             Ok(match erasures::tombstone(records, erasure)? {
                 Some(tombstone) if tombstone.allowed.is_none() => MergeReply::Refused(ReasonCode::Erased),
-                tombstone => MergeReply::OptOuts(tombstone.map(|tombstone| tombstone.kept).unwrap_or_default()),
+                tombstone => MergeReply::OptOuts(tombstone.map_or_default(|tombstone| tombstone.kept)),
             })
         });
         Ok(reply.await?)

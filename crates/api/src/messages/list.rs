@@ -128,7 +128,7 @@ impl MessageService {
         for view in &mut sends {
             view.attempts.extend(why_waiting(&waiting, &view.listed.send, now));
         }
-        let next_page_token = next.map(|next| page::encode_token(&list, &cursor::encode(next))).unwrap_or_default();
+        let next_page_token = next.map_or_default(|next| page::encode_token(&list, &cursor::encode(next)));
         Ok(pb::ListMessagesResponse { messages: sends.iter().map(SendView::to_pb).collect(), next_page_token })
     }
 

@@ -45,7 +45,7 @@ impl MessageService {
     pub(super) async fn opt_out_here(&self, request: pb::GetOptOutRequest) -> Result<pb::OptOut, RpcError> {
         let pb::GetOptOutRequest { workspace, channel_type, phone } = request;
         let stored = self.read_opt_out(parse_number(workspace, &channel_type, &self.with_country_code(phone))?).await?;
-        Ok(stored.map(to_pb).unwrap_or_default())
+        Ok(stored.map_or_default(to_pb))
     }
 
     pub(super) async fn set_opt_out_here(

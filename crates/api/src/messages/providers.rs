@@ -66,7 +66,7 @@ impl MessageService {
                 reports: inbound.reports,
                 replies: inbound.replies,
                 unmatched: unmatched.collect(),
-                mailbox_error: inbound.mailbox_error.map(|(error, _)| error).unwrap_or_default(),
+                mailbox_error: inbound.mailbox_error.map_or_default(|(error, _)| error),
                 name: name.to_owned(),
                 channels,
                 failing_since_time: failing.iter().find(|it| it.provider == name).map(|it| instant::to_pb(it.since)),

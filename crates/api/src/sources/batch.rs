@@ -229,7 +229,7 @@ impl SourceBatch {
                 }
                 EventOutcome::Rejected { reason, field } => {
                     self.erased.extend((reason.code == ReasonCode::Erased).then_some(item.payload));
-                    let field = field.map(|field| format!(".{field}")).unwrap_or_default();
+                    let field = field.map_or_default(|field| format!(".{field}"));
                     let reason = format!("{}{field}: {}", item.origin, reason.detail);
                     self.set_aside(item.payload, item.position, reason);
                 }

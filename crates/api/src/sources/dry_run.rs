@@ -87,7 +87,7 @@ impl SourceService {
     /// Returns the warnings that an event would get if it arrived now.
     fn ingest_warnings(&self, event: &Event, definitions: &Definitions) -> Vec<String> {
         let settings = self.customers.settings();
-        let age = event.timestamp.map(|timestamp| self.clock.now().duration_since(timestamp)).unwrap_or_default();
+        let age = event.timestamp.map_or_default(|timestamp| self.clock.now().duration_since(timestamp));
         let late = match age {
             age if age > settings.history_retention => {
                 Some("timestamp is older than the history retention period: the event would be set aside")

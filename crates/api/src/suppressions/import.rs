@@ -70,7 +70,7 @@ impl SuppressionService {
         }
         let UndoProgress { removed, kept, next } =
             self.list.undo_import(&name, after.map(ListKey)).await.map_err(ClusterError::from)?;
-        let next_page_token = next.map(|key| page::encode_token(&verb, &key.0.to_string())).unwrap_or_default();
+        let next_page_token = next.map_or_default(|key| page::encode_token(&verb, &key.0.to_string()));
         Ok(pb::UndoSuppressionImportResponse { removed, kept, next_page_token })
     }
 

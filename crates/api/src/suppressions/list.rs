@@ -70,7 +70,7 @@ impl SuppressionService {
         let (records, next) = read.await.map_err(ClusterError::from)?;
         Ok(pb::ListSuppressionsResponse {
             suppressions: records.into_iter().flat_map(to_pb).collect(),
-            next_page_token: next.map(|next| page::encode_token(&list, &next.to_string())).unwrap_or_default(),
+            next_page_token: next.map_or_default(|next| page::encode_token(&list, &next.to_string())),
         })
     }
 }

@@ -19,8 +19,7 @@ fn node_page(sends: &[pb::Message], token: &str, limit: usize) -> pb::ListMessag
     let more = messages.len() > limit;
     messages.truncate(limit);
     let last = messages.last().filter(|_| more).map(|last| cursor_of(last, 1).unwrap());
-    let next_page_token =
-        last.map(|last| page::encode_token("all", &sharded_list::format_cursor(&last))).unwrap_or_default();
+    let next_page_token = last.map_or_default(|last| page::encode_token("all", &sharded_list::format_cursor(&last)));
     pb::ListMessagesResponse { messages, next_page_token }
 }
 

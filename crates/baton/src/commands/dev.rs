@@ -107,7 +107,7 @@ impl DevArgs {
         let endpoints = nodes.endpoints().await;
         let http: Vec<String> = nodes.http().await.iter().map(|address| format!("http://{address}")).collect();
         let version = self.publish(&endpoints).await?;
-        let version = version.map(|version| format!("documents version {version}\n")).unwrap_or_default();
+        let version = version.map_or_default(|version| format!("documents version {version}\n"));
         let text = format!(
             "gRPC      {}\nHTTP      {}\nconsole   {}/console\npublic    {pages}\nsocket    {}\nmessages  {}\n\
              {version}Press Ctrl-C to stop the cluster and delete its data.\n",

@@ -83,7 +83,10 @@ impl DemoCluster {
 
                 ..ClusterConfig::default()
             },
-            clock: ClockConfig { test_start: Some(day.to_zoned(TimeZone::UTC)?.timestamp()), ..ClockConfig::default() },
+            clock: ClockConfig {
+                test_start: Some(day.to_zoned_datetime(TimeZone::UTC)?.timestamp()),
+                ..ClockConfig::default()
+            },
             delivery: delivery(&app, secret, &mail),
             public: PublicConfig { url: Some(PUBLIC_URL.to_owned()), ..PublicConfig::default() },
             telemetry: TelemetryConfig { filter: "warn,openraft=error".to_owned(), ..TelemetryConfig::default() },

@@ -125,7 +125,7 @@ mod tests {
         let shopper = &shoppers(&orders, 1)["7"];
         let [first, second] = [&orders[0], &orders[1]].map(|order| instant(order, shopper));
         assert_eq!(second.duration_since(first), BETWEEN_ORDERS);
-        let local = first.to_zoned(TimeZone::get(shopper.zone.unwrap()).unwrap());
+        let local = first.to_zoned_datetime(TimeZone::get(shopper.zone.unwrap()).unwrap());
         assert_eq!(local.date(), orders[0].date);
         assert!((9..21).contains(&local.hour()), "{local}");
         let [first, second] = [&orders[0], &orders[1]].map(|one| order(one, shopper));

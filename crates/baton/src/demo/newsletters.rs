@@ -53,7 +53,7 @@ struct Issue {
 
 /// Publishes the issues, and runs the month that follows the replay.
 pub(super) async fn run(cluster: &DemoCluster, shoppers: &Shoppers) -> anyhow::Result<()> {
-    let today = cluster.now().await?.to_zoned(TimeZone::UTC).start_of_day()?.timestamp();
+    let today = cluster.now().await?.to_zoned_datetime(TimeZone::UTC).start_of_day()?.timestamp();
     // The first issue is two days away, so that its time has not passed in any time zone.
     let midnight = |day: i32| today + SignedDuration::from_hours(24) * (day + 2);
     let issue_documents = |issue: &Issue| {

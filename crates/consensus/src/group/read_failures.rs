@@ -81,7 +81,7 @@ impl Records for MonitoredRecords<'_> {
 
 /// Formats an error with all its sources.
 fn format_error_chain(error: &dyn std::error::Error) -> String {
-    let cause = error.source().map(|cause| format!(": {}", format_error_chain(cause))).unwrap_or_default();
+    let cause = error.source().map_or_default(|cause| format!(": {}", format_error_chain(cause)));
     format!("{error}{cause}")
 }
 

@@ -107,8 +107,8 @@ impl ReplicaStore {
 
     fn write_row(&self, generation: KeyspaceGeneration) -> Result<(), GenerationError> {
         let fields = (generation.replica.0, generation.number);
-        let mut value =
-            postcard::to_extend(&fields, vec![VERSION]).expect("encoding integers into a vector cannot fail");
+        let mut value = vec![VERSION];
+        postcard::to_extend(&fields, &mut value).expect("encoding integers into a vector cannot fail");
         value.extend(generation.creator.into_iter().flat_map(|creator| creator.0.to_be_bytes()));
         let key = Bytes::copy_from_slice(&generation.group.0.to_be_bytes());
         self.rows.write(&[RowWrite { key, value: Some(value.into()) }])?;

@@ -141,7 +141,8 @@ fn membership_from_row(row: MembershipRow) -> Result<StoredMembership, AppliedSt
 }
 
 fn row(key: &'static [u8], fields: &impl Serialize) -> RowWrite {
-    let value = postcard::to_extend(fields, vec![VERSION]).expect("encoding into a vector cannot fail");
+    let mut value = vec![VERSION];
+    postcard::to_extend(fields, &mut value).expect("encoding into a vector cannot fail");
     RowWrite { key: Bytes::from_static(key), value: Some(value.into()) }
 }
 

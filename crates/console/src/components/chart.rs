@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_wire::pb::v1 as pb;
-use jiff::{ToSpan, Zoned};
+use jiff::{ToSpan, ZonedDateTime};
 use maud::{Markup, html};
 
 use super::clock::TimeFormatter;
@@ -19,7 +19,7 @@ pub(crate) struct TimeAxis(Vec<(i64, String)>);
 impl TimeAxis {
     /// Returns an axis of the last `days` days, including today.
     pub(crate) fn days(stats: &pb::StatsResponse, days: u32) -> Self {
-        let day = |now: &Zoned, ago: u32| now.checked_sub(i64::from(ago).days()).ok()?.start_of_day().ok();
+        let day = |now: &ZonedDateTime, ago: u32| now.checked_sub(i64::from(ago).days()).ok()?.start_of_day().ok();
         let all = TimeFormatter::in_zone(&stats.zone)
             .zoned(stats.time)
             .into_iter()
@@ -30,11 +30,11 @@ impl TimeAxis {
     /// The hours of today.
     pub(crate) fn hours(stats: &pb::StatsResponse) -> Self {
         let midnight = TimeFormatter::in_zone(&stats.zone).zoned(stats.time).and_then(|now| now.start_of_day().ok());
-        let next = |hour: &Zoned| hour.checked_add(1.hour()).ok().filter(|next| next.date() == hour.date());
+        let next = |hour: &ZonedDateTime| hour.checked_add(1.hour()).ok().filter(|next| next.date() == hour.date());
         Self::from_starts(std::iter::successors(midnight, next), "%H:%M")
     }
 
-    fn from_starts(starts: impl Iterator<Item = Zoned>, format: &str) -> Self {
+    fn from_starts(starts: impl Iterator<Item = ZonedDateTime>, format: &str) -> Self {
         Self(starts.map(|start| (start.timestamp().as_second(), start.strftime(format).to_string())).collect())
     }
 

@@ -3,7 +3,7 @@
 use baton_wire::instant;
 use baton_wire::pb::google;
 use baton_wire::pb::v1 as pb;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
@@ -29,7 +29,7 @@ impl TimeFormatter {
 
     /// `Thu 20 March 1997`
     pub(crate) fn day(&self, at: OptionalTime) -> String {
-        self.zoned(at).map(|at| at.strftime("%a %-d %B %Y").to_string()).unwrap_or_default()
+        self.zoned(at).map_or_default(|at| at.strftime("%a %-d %B %Y").to_string())
     }
 
     /// `20 Mar 1997`
@@ -49,7 +49,7 @@ impl TimeFormatter {
 
     /// Formats as `Thu 20 Mar 1997, 09:30`, which stays the same for a minute.
     pub(crate) fn now(&self, at: OptionalTime) -> String {
-        self.zoned(at).map(|at| at.strftime("%a %-d %b %Y, %H:%M").to_string()).unwrap_or_default()
+        self.zoned(at).map_or_default(|at| at.strftime("%a %-d %b %Y, %H:%M").to_string())
     }
 
     fn time_element(&self, at: OptionalTime, format: &str) -> Markup {
@@ -58,7 +58,7 @@ impl TimeFormatter {
         html! { time datetime=(exact) title=(exact) { (at.strftime(format).to_string()) } }
     }
 
-    pub(crate) fn zoned(&self, at: OptionalTime) -> Option<Zoned> {
-        Some(instant::from_pb(at?).ok()?.to_zoned(self.zone.clone()))
+    pub(crate) fn zoned(&self, at: OptionalTime) -> Option<ZonedDateTime> {
+        Some(instant::from_pb(at?).ok()?.to_zoned_datetime(self.zone.clone()))
     }
 }

@@ -65,7 +65,7 @@ impl HealthPanel {
         let mut stats = pb::StatsResponse::default();
         if !cluster.kill_switches.is_empty() {
             let request = with_timeout(HEALTH_TIMEOUT, pb::StatsRequest::default());
-            stats = api.journeys().stats(request).await.map(tonic::Response::into_inner).unwrap_or_default();
+            stats = api.journeys().stats(request).await.map_or_default(tonic::Response::into_inner);
         }
         Ok(Self { cluster, findings, stats, audit, now: now.as_second() })
     }
@@ -159,9 +159,8 @@ impl HealthPanel {
                 }
             }
         };
-        let until = jiff::Timestamp::from_second(since)
-            .map(|since| since.strftime("%Y-%m-%dT%H:%M").to_string())
-            .unwrap_or_default();
+        let until =
+            jiff::Timestamp::from_second(since).map_or_default(|since| since.strftime("%Y-%m-%dT%H:%M").to_string());
         html! { details.before id=(id) {
             summary { "Changes leading up to this" }
             @if !lines.0.is_empty() { ul.inset { (lines) } }

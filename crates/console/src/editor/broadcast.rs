@@ -87,7 +87,7 @@ pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
 }
 
 fn schedule_sentence(form: &DocumentForm<'_>) -> String {
-    form.editor.draft.text(&form.file).and_then(time).map(|time| format!("It goes out {time}.")).unwrap_or_default()
+    form.editor.draft.text(&form.file).and_then(time).map_or_default(|time| format!("It goes out {time}."))
 }
 
 /// Describes what happens to the broadcast `name`, whose new time is `new_time`, if the changes are published.
@@ -124,7 +124,7 @@ pub(crate) fn time(text: &str) -> Option<String> {
             (None, Some(offset)) => format!("UTC{offset}"),
             (None, None) => "local time".to_owned(),
         };
-        let hour = pieces.time().map(|time| format!(" at {} {zone}", time.strftime("%H:%M"))).unwrap_or_default();
+        let hour = pieces.time().map_or_default(|time| format!(" at {} {zone}", time.strftime("%H:%M")));
         format!("on {}{hour}", pieces.date().strftime("%A %-d %B %Y"))
     };
     let details = [("offset", "shifted by"), ("local_time", "at the local time"), ("spread", "spread over")];

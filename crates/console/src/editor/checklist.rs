@@ -192,7 +192,7 @@ impl Broadcast<'_> {
             return Err("Its goal is not revenue, so orders will not be credited to it.".to_owned());
         }
         let within = goal["within"].as_str().and_then(|span| span.parse::<CalendarSpan>().ok());
-        let within = within.map(|span| format!(" within {}", span.in_words())).unwrap_or_default();
+        let within = within.map_or_default(|span| format!(" within {}", span.in_words()));
         let conversions = goal["event"].as_str().or((goal["revenue"] == true).then_some("orders"));
         let mut counted: Vec<_> =
             ["opens", "clicks"].into_iter().filter(|what| tracks(what)).map(str::to_owned).collect();

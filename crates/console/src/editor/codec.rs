@@ -207,7 +207,7 @@ fn audience(to: &str, without: &str) -> Option<Value> {
 
 fn schedule([mode, date, time, zone]: [&str; 4]) -> String {
     let local = format!("{date}T{time}");
-    let zoned = || local.parse::<DateTime>().ok()?.to_zoned(baton_model::time::zone(zone)?).ok();
+    let zoned = || local.parse::<DateTime>().ok()?.to_zoned_datetime(baton_model::time::zone(zone)?).ok();
     match mode {
         "now" => mode.to_owned(),
         "zone" if zone == "UTC" => format!("{local}:00Z"),

@@ -42,7 +42,7 @@ pub(super) fn render(form: &DocumentForm<'_>, statistics: &[pb::Figures]) -> Mar
         @for (index, (card, spot)) in cards.iter().zip(&layout.boxes).enumerate() {
             @let note = match statistics.iter().find(|row| card.opens.as_ref() == Some(&row.step) && row.waiting > 0) {
                 _ if card.problems > 0 => count_with_noun(card.problems as u64, "problem"),
-                row => row.map(|row| format!("{} here now", number(row.waiting))).unwrap_or_default(),
+                row => row.map_or_default(|row| format!("{} here now", number(row.waiting))),
             };
             g.wrong[card.problems > 0] transform={ "translate(" (spot.x - BOX_WIDTH / 2) " " (top(*spot)) ")" } {
                 a class=(card.kind) href=[card.opens.as_ref().map(|id| format!("{}#panel", page.clone().with("step", id)))]

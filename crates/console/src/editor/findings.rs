@@ -187,7 +187,7 @@ impl Editor {
                     "language",
                     at.split_once("languages.").and_then(|(_, rest)| rest.split('.').next()).unwrap_or_default(),
                 )
-                .with("block", &index_in(at, "blocks").map(|index| index.to_string()).unwrap_or_default()),
+                .with("block", &index_in(at, "blocks").map_or_default(|index| index.to_string())),
         };
         format!("{page}#{}", anchor(file, at))
     }

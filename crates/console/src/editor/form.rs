@@ -175,7 +175,7 @@ impl DocumentForm<'_> {
 
     pub(super) fn only_yaml(&self, at: &str) -> Markup {
         html! { p.hint {
-            code { bdi { (self.get(at).map(Value::to_string).unwrap_or_default()) } } " "
+            code { bdi { (self.get(at).map_or_default(Value::to_string)) } } " "
             a href=(self.editor.address(&self.file, "yaml")) { "Edit as YAML" }
         } }
     }

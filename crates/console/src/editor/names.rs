@@ -19,7 +19,7 @@ const SUGGESTIONS_MAX: usize = 300;
 /// Suggests the pools of single-use codes.
 pub(super) async fn pools(api: &ConsoleApi) -> Markup {
     let listed = api.codes().list(with_timeout(WAIT_MAX, pb::ListPoolsRequest::default())).await;
-    let pools = listed.map(|listed| listed.into_inner().pools).unwrap_or_default();
+    let pools = listed.map_or_default(|listed| listed.into_inner().pools);
     html! { datalist #pools { @for pool in pools { option value=(pool.id) { (count_with_noun(pool.available, "code")) } } } }
 }
 
@@ -31,7 +31,7 @@ impl NameSuggestions {
     pub(super) async fn load(api: &ConsoleApi) -> Self {
         let listed =
             api.insights().list_event_names(with_timeout(WAIT_MAX, pb::ListEventNamesRequest::default())).await;
-        let mut names = listed.map(|listed| listed.into_inner().names).unwrap_or_default();
+        let mut names = listed.map_or_default(|listed| listed.into_inner().names);
         names.sort_by_key(|name| Reverse(name.count));
         Self(names)
     }

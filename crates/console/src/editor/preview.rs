@@ -50,8 +50,7 @@ impl PreviewCustomer {
             let request = pb::SearchCustomersRequest { text: query.clone(), ..Default::default() };
             suggestions = CustomerSearchPage::run(api, &PageUrl::new("customers"), request)
                 .await
-                .map(|scan| scan.found)
-                .unwrap_or_default();
+                .map_or_default(|scan| scan.found);
             suggestions.truncate(SUGGESTIONS_MAX);
             id = suggestions
                 .iter()

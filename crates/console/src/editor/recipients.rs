@@ -128,8 +128,8 @@ fn time_zones(estimate: &AudienceEstimate, journey: &Value, company_zone: &str, 
     let others = total(zones) - unknown - shown.iter().map(|count| count.count).sum::<u64>();
     let arrival = |name: &str| {
         let arrival = match time? {
-            SendTime::Local(at) => at.to_zoned(zone(name)?).ok()?.with_time_zone(zone(company_zone)?),
-            SendTime::Instant(at) => at.to_zoned(zone(name)?),
+            SendTime::Local(at) => at.to_zoned_datetime(zone(name)?).ok()?.with_time_zone(zone(company_zone)?),
+            SendTime::Instant(at) => at.to_zoned_datetime(zone(name)?),
         };
         Some(arrival.strftime("%a %H:%M").to_string())
     };

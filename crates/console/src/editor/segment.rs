@@ -20,7 +20,7 @@ pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Ma
     let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: form.id().to_owned(), days: TREND_DAYS };
     let (history, users) = futures::join!(insights.get_segment_history(request), used_by(api, &form.file));
     // A segment that is not published has no history.
-    let days = history.map(|history| history.into_inner().days).unwrap_or_default();
+    let days = history.map_or_default(|history| history.into_inner().days);
     let sizes: Vec<_> = days.iter().map(|day| (&day.day, day.members)).collect();
     Ok(html! { div.with-side {
         section.sheet {

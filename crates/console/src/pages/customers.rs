@@ -152,7 +152,7 @@ impl Counts {
             api.stats(with_timeout(HEALTH_TIMEOUT, pb::StatsRequest::default())),
             customers.list_segments(with_timeout(HEALTH_TIMEOUT, pb::ListSegmentsRequest::default()))
         );
-        let segments = segments.map(|listed| listed.into_inner().segments).unwrap_or_default();
+        let segments = segments.map_or_default(|listed| listed.into_inner().segments);
         Self {
             customers: stats.ok().map(|stats| stats.customers),
             subscribers: segments.iter().find(|size| size.id == SUBSCRIBERS && !size.building).map(|size| size.members),

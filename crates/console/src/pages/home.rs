@@ -117,7 +117,7 @@ impl HomeView {
         TimeFormatter::in_zone(&self.totals.zone)
     }
 
-    fn now(&self) -> Option<jiff::Zoned> {
+    fn now(&self) -> Option<jiff::ZonedDateTime> {
         self.clock().zoned(self.totals.time)
     }
 }

@@ -217,7 +217,7 @@ async fn run(
         let examples = results.examples.entry(outcome).or_default();
         if examples.len() < EXAMPLES_MAX {
             let file = &import.files[row.file];
-            let address = file.address_column().map(|column| row.cells.text(column)).unwrap_or_default();
+            let address = file.address_column().map_or_default(|column| row.cells.text(column));
             examples.push(one_line(
                 &format!(
                     "{}, line {}: {}",

@@ -203,7 +203,7 @@ pub(super) fn state(journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> M
 /// Returns the step and the id of the variant that the URL names. Both are empty if it names none.
 pub(super) fn chosen_variant(journey: &pb::Journey, page: &PageUrl) -> (String, String) {
     let chosen = variants(journey).find(|(name, ..)| name == page.get("variant"));
-    chosen.map(|(_, split, id)| (split, id)).unwrap_or_default()
+    chosen.map_or_default(|(_, split, id)| (split, id))
 }
 
 /// Returns each variant as `(name in the URL, step id, variant id)`.

@@ -74,7 +74,7 @@ impl OidcClaims {
         let id = self.verified_email().or(self.0["sub"].as_str()).unwrap_or_default();
         let is_plain =
             id.len() <= ID_BYTES_MAX && id.bytes().all(|byte| byte.is_ascii_graphic() && !b"()".contains(&byte));
-        if is_plain { id.to_owned() } else { format!("{:.32x}", Sha256::digest(id)) }
+        if is_plain { id.to_owned() } else { hex::encode(&Sha256::digest(id)[..16]) }
     }
 
     /// Returns the email address only if it is verified, because users can choose an unverified one freely.

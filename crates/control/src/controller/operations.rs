@@ -100,8 +100,7 @@ impl OperationWaits {
     pub fn get(&self, operation: OperationId) -> (String, Option<TransferStatus>) {
         let waits = self.lock();
         let wait = waits.get(&operation);
-        wait.map(|wait| (wait.reason.clone().unwrap_or_default(), wait.samples.map(|data| data.transfer())))
-            .unwrap_or_default()
+        wait.map_or_default(|wait| (wait.reason.clone().unwrap_or_default(), wait.samples.map(|data| data.transfer())))
     }
 
     pub(super) fn set(&self, operation: OperationId, reason: Option<String>, progress: Option<SnapshotProgress>) {

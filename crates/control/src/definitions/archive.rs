@@ -49,7 +49,7 @@ pub enum StoredDocumentsError {
 
 impl From<Vec<DocumentError>> for StoredDocumentsError {
     fn from(errors: Vec<DocumentError>) -> Self {
-        Self::Invalid(errors.first().map(ToString::to_string).unwrap_or_default())
+        Self::Invalid(errors.first().map_or_default(ToString::to_string))
     }
 }
 

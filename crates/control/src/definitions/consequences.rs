@@ -99,7 +99,7 @@ impl PublishDiff<'_> {
 
     /// Warns if a measure keeps its results, but gets other buckets.
     fn mixed_histogram_warning(&self, document: &Document) -> Option<DocumentError> {
-        let id = Some(document.id.as_str()).filter(|_| document.kind == DocumentKind::Measure)?;
+        let id = (document.kind == DocumentKind::Measure).then_some(document.id.as_str())?;
         let (old, new) = self.before.measures.get(id).zip(self.next.definitions.measures.get(id))?;
         let message = "earlier observations stay under their old bounds, so the histogram and the median are right only \
                        for the days from tomorrow: give the measure a new id to start again";

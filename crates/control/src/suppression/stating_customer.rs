@@ -169,7 +169,7 @@ impl StatingCustomer {
     }
 
     fn attribution(&self, listed: &AddressRecord, entry: &SuppressionEntry) -> SuppressionStatement {
-        let author = OptOutAuthor::new(&self.id, entry.author.map(|known| known.basis).unwrap_or_default());
+        let author = OptOutAuthor::new(&self.id, entry.author.map_or_default(|known| known.basis));
         SuppressionStatement {
             address: listed.address.clone(),
             action: SuppressionAction::Attribute(entry.scope.clone(), entry.author, author),

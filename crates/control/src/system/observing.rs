@@ -70,10 +70,8 @@ impl SystemGroup {
         };
         let replica = |group: GroupHandle| {
             let gate = group.gate();
-            let load = RaftGroup::from_number(group.id().0)
-                .shard()
-                .map(|shard| self.local.loads.read(shard))
-                .unwrap_or_default();
+            let load =
+                RaftGroup::from_number(group.id().0).shard().map_or_default(|shard| self.local.loads.read(shard));
             let status = ReplicaStatus {
                 // Discount the lag that even a healthy follower has, which can reach a whole heartbeat interval.
                 lag: group.lag().map(|lag| lag.saturating_sub(group.election_timeout())),

@@ -304,7 +304,7 @@ impl SystemGroup {
         let Some(mut cluster) = known.cluster.filter(|cluster| cluster.test_clock.is_none_or(|at| at < to)) else {
             return Ok(());
         };
-        let before = cluster.test_clock.replace(to).map(|at| at.to_string()).unwrap_or_default();
+        let before = cluster.test_clock.replace(to).map_or_default(|at| at.to_string());
         let change = AuditChange { what: "test clock".to_owned(), before, after: to.to_string() };
         let entry =
             self.next_audit_entry(AuditedCall::new("advance-clock", by), vec![change]).await.map_err(read_failed)?;

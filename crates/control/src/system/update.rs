@@ -254,7 +254,7 @@ impl TopologyUpdate {
     pub fn choose_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
         let layout = self.layout();
         let may_lead = |node: &NodeId| layout.may_lead(*node);
-        let replicas = layout.shards.get(&shard).map(Vec::as_slice).unwrap_or_default();
+        let replicas = layout.shards.get(&shard).map_or_default(Vec::as_slice);
         if replicas.contains(&node) && !may_lead(&node) {
             let eligible: Vec<String> =
                 replicas.iter().filter(|node| may_lead(node)).map(ToString::to_string).collect();

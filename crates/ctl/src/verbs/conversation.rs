@@ -201,7 +201,7 @@ fn format_thread(thread: pb::Thread) -> String {
             } else {
                 format!("unverified: {}", entry.unverified_address)
             },
-            entry.message.map(message_state).unwrap_or_default(),
+            entry.message.map_or_default(message_state),
             if entry.full_text.is_empty() { "" } else { "(`-o json` also has its quoted text)" }.to_owned(),
         ];
         let heading = facts.into_iter().filter(|fact| !fact.is_empty()).collect::<Vec<_>>().join("  ");

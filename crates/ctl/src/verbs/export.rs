@@ -229,7 +229,7 @@ impl ExportRun<'_> {
         mut request: pb::ReadHistoriesRequest,
         changed: Option<&ChangedCustomers>,
     ) -> Result<pb::ReadHistoriesResponse, CliError> {
-        let (mut unchanged, next) = changed.map(|changed| changed.narrow(&mut request)).unwrap_or_default();
+        let (mut unchanged, next) = changed.map_or_default(|changed| changed.narrow(&mut request));
         let mut page = pb::ReadHistoriesResponse { origin: String::new(), ..self.header.clone() };
         if !request.only_known || !request.known.is_empty() {
             page = read_histories(self.connection, request).await?;

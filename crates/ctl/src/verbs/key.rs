@@ -131,8 +131,7 @@ fn issued_output(issued: &admin::IssuedKey) -> CommandOutput {
     let key = issued.key.clone().unwrap_or_default();
     let old = key
         .previous_expire_time
-        .map(|end| format!(" The old secret is valid until {}.", format_time(Some(end))))
-        .unwrap_or_default();
+        .map_or_default(|end| format!(" The old secret is valid until {}.", format_time(Some(end))));
     let name = &key.name;
     let secret = &issued.secret;
     let (notice, text) = if key.browser {

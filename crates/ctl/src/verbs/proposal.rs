@@ -200,12 +200,7 @@ fn text(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> String {
         ("Evidence", format!("{}\n{}", details.evidence, results(&details.insights, &details.experiments))),
         (
             "Effect on enrolments",
-            details
-                .preview
-                .as_ref()
-                .filter(|it| !it.journeys.is_empty() || it.counts_withheld)
-                .map(effects)
-                .unwrap_or_default(),
+            details.preview.as_ref().filter(|it| !it.journeys.is_empty() || it.counts_withheld).map_or_default(effects),
         ),
         ("Problems", problems.collect::<Vec<_>>().join("\n")),
         ("Since its approval", results(&details.insights_since, &details.experiments_since)),

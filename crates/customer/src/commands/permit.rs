@@ -230,7 +230,7 @@ fn providers(turn: &Turn<'_>, send: &OutboundMessage) -> Vec<String> {
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
     match journey.and_then(|journey| journey.find(&send.kind.step)).map(|(_, step)| &step.kind) {
         Some(StepKind::Message(message)) if !message.providers.is_empty() => message.providers.clone(),
-        _ => channel.map(|channel| channel.providers.clone()).unwrap_or_default(),
+        _ => channel.map_or_default(|channel| channel.providers.clone()),
     }
 }
 
@@ -280,7 +280,7 @@ fn assemble(
     let definitions = turn.environment.library.version(send.kind.version);
     let journey = definitions.and_then(|definitions| definitions.journeys.get(&send.kind.journey)).cloned();
     let template = definitions.and_then(|definitions| definitions.templates.get(&send.kind.template));
-    let defaults = template.map(defaults).unwrap_or_default();
+    let defaults = template.map_or_default(defaults);
     let items = turn.state.ledger.contents().items.get(&id).cloned();
     let lacks_items = lacks_items(turn, &send);
     let consent = |tracking: &&Tracking| turn.state.profile.consents.get(&tracking.consent).map(|stated| stated.value);
@@ -393,8 +393,8 @@ fn build_permit(
         customer: recipient.traits.clone(),
         language: Language::from_profile(&recipient).filter(|_| is_to_customer),
         zone: zone.clone(),
-        event: contents.enrolment_data.as_ref().map(|data| event_fields(&data.event)).unwrap_or_default(),
-        context: contents.enrolment_data.as_ref().map(|data| data.context().to_fields()).unwrap_or_default(),
+        event: contents.enrolment_data.as_ref().map_or_default(|data| event_fields(&data.event)),
+        context: contents.enrolment_data.as_ref().map_or_default(|data| data.context().to_fields()),
         enrolment_data: contents.enrolment_data,
         vars: contents.vars,
         lacks_items: contents.lacks_items,

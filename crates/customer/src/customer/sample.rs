@@ -87,9 +87,9 @@ impl Customer {
         let event = event.or_else(|| sender.and_then(|(journey, ..)| newest_event(&turn, journey)));
         let context = enrolment.filter(|_| !is_given).map(Enrolment::context);
         let context = context.or_else(|| event.as_ref().map(|event| &event.properties));
-        let mut context = context.map(EncodedFields::to_fields).unwrap_or_default();
+        let mut context = context.map_or_default(EncodedFields::to_fields);
         context.extend(options.context);
-        let mut vars = current.templates.get(template).map(defaults).unwrap_or_default();
+        let mut vars = current.templates.get(template).map_or_default(defaults);
         let mut to = None;
         if let Some((journey, _, message)) = sender {
             let encoded = EncodedFields::from(&context);
@@ -103,9 +103,9 @@ impl Customer {
         }
         TemplateSample {
             step: sender.map(|(journey, step, _)| (journey.id.clone(), step.clone())),
-            channels: sender.map(|(.., message)| message.channels.clone()).unwrap_or_default(),
+            channels: sender.map_or_default(|(.., message)| message.channels.clone()),
             to,
-            event: event.map(|event| event_fields(&event)).unwrap_or_default(),
+            event: event.map_or_default(|event| event_fields(&event)),
             context,
             vars,
         }

@@ -172,7 +172,7 @@ impl EventsOnDisk {
         self.len -= count;
         self.weight -= weight;
         self.chunks.truncate(first);
-        self.newest = self.iter_from(u64::MAX).last().map(|last| EventPosition::from_entry(&last)).unwrap_or_default();
+        self.newest = self.iter_from(u64::MAX).last().map_or_default(|last| EventPosition::from_entry(&last));
     }
 
     /// Returns the first input number of the fewest last chunks that have `count` events, or of all chunks.

@@ -242,7 +242,7 @@ fn watch_goal(
     key: Option<&CorrelationKey>,
     context: &EncodedFields,
 ) -> Option<ConversionWatch> {
-    let context = Some(context).filter(|_| journey.goal.as_ref().is_some_and(baton_journey::goal::Goal::reads_context));
+    let context = journey.goal.as_ref().is_some_and(baton_journey::goal::Goal::reads_context).then_some(context);
     let until = journey.window().map(|window| window.after(turn.at, &turn.zone_for(journey)));
     let has_room = context.is_none_or(|context| turn.state.enrolments.experiments.has_room_for(context));
     has_room.then(|| ConversionWatch::Goal { until, key: key.cloned(), context: context.cloned() })

@@ -43,7 +43,7 @@ impl Turn<'_> {
             policies: &self.current.policies,
             engagement: self.current.engagement(),
             messages: &self.messages,
-            provenance: &|id| enrolments.live.get(&id).map(Enrolment::provenance).unwrap_or_default(),
+            provenance: &|id| enrolments.live.get(&id).map_or_default(Enrolment::provenance),
             capabilities: &settings.capabilities,
             pauses: SendPauses {
                 conversation: enrolments.conversation.as_deref().and_then(Conversation::pause),

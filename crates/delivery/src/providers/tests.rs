@@ -50,8 +50,7 @@ fn configuration_errors_name_the_provider_key_and_fix() {
     ];
     for (provider, expected) in table {
         let config: DeliveryConfig = toml::from_str(&format!("[providers.one]\n{provider}")).unwrap();
-        let message =
-            ConfiguredProviders::from_config(&config).err().map(|error| error.to_string()).unwrap_or_default();
+        let message = ConfiguredProviders::from_config(&config).err().map_or_default(|error| error.to_string());
         assert!(message.starts_with(expected) && message.is_empty() == expected.is_empty(), "{provider}{message}");
         assert!(!message.contains("s3cret"), "{message}");
     }

@@ -104,7 +104,7 @@ impl CellTime {
     /// Returns the date as written or, for an absolute instant, its date in `zone` or UTC.
     pub(super) fn date(&self, order: Option<DayOrder>, zone: Option<&TimeZone>) -> Result<Date, CellTimeError> {
         match self {
-            Self::Instant(instant) => Ok(instant.to_zoned(zone.cloned().unwrap_or(TimeZone::UTC)).date()),
+            Self::Instant(instant) => Ok(instant.to_zoned_datetime(zone.cloned().unwrap_or(TimeZone::UTC)).date()),
             Self::Local { day, .. } => day.date(order),
         }
     }

@@ -157,10 +157,8 @@ impl<'i, W: Write> SkippedRows<'i, W> {
         let neutral = file.position(&ContactField::Status).map(|_| ContactStatus::Subscribed);
         let status = file.statuses(cells).pop_last().or(neutral).map_or("", ContactStatus::name);
         let own = [file.name.clone(), cells.line.to_string(), problem.to_owned(), status.to_owned()];
-        let original = self
-            .columns
-            .iter()
-            .map(|name| file.find(name).map(|column| cells.text(column).into_owned()).unwrap_or_default());
+        let original =
+            self.columns.iter().map(|name| file.find(name).map_or_default(|column| cells.text(column).into_owned()));
         let surplus = (file.columns.len()..cells.values.len()).map(|column| cells.text(column).into_owned());
         self.writer.write_record(own.into_iter().chain(original).chain(surplus).map(as_text))?;
         self.writer.flush()

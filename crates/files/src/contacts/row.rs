@@ -134,7 +134,7 @@ impl ContactRow {
 impl RowCells {
     /// The text of a cell. It is empty if the cell has no value.
     pub fn text(&self, column: usize) -> Cow<'_, str> {
-        self.values.get(column).map(text).unwrap_or_default()
+        self.values.get(column).map_or_default(text)
     }
 }
 
@@ -248,7 +248,7 @@ impl ContactFile {
     }
 
     fn email(&self, row: &RowCells) -> Result<String, String> {
-        let cell = self.position(&ContactField::Email).map(|column| row.text(column)).unwrap_or_default();
+        let cell = self.position(&ContactField::Email).map_or_default(|column| row.text(column));
         if let Some(problem) = &row.problem {
             return email::parse(&cell)
                 .or_else(|| row.values.iter().find_map(|cell| email::parse(&text(cell))))

@@ -35,8 +35,7 @@ fn run(import: &ContactImport) -> (Vec<String>, String) {
 
 fn describe(contact: &pb::Contact) -> String {
     let status = if contact.subscribed { "yes".to_owned() } else { contact.opt_outs.join("+") };
-    let day =
-        contact.opt_out_time.or(contact.consent_time).map(|time| time.to_string()[..10].to_owned()).unwrap_or_default();
+    let day = contact.opt_out_time.or(contact.consent_time).map_or_default(|time| time.to_string()[..10].to_owned());
     format!("{}|{status}|{day}|{}", contact.email, contact.traits_json)
 }
 

@@ -111,7 +111,7 @@ impl SendLedger {
     pub(crate) fn add_to_inbox(&mut self, send: SendId, message: InboxMessage) {
         // Other messages count as expired if they were at this one's release. Without a reserved position, the time
         // defaults to 1970, so none has expired and the oldest is evicted.
-        let released_at = self.contents.positions.get(&send).map(|position| position.released_at).unwrap_or_default();
+        let released_at = self.contents.positions.get(&send).map_or_default(|position| position.released_at);
         while self.contents.inbox.len() >= INBOX_MESSAGES_MAX
             || self.contents.inbox_bytes() + message.weight() > INBOX_BYTES_MAX
         {

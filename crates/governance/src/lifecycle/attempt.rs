@@ -130,7 +130,7 @@ impl AttemptOutcome {
     /// Returns a line for display: the status of a call, the error's detail, or the provider's response.
     pub fn detail(&self, reply: &ProviderReply) -> String {
         match self {
-            Self::Responded(body) => body.get("status").map(|status| status.to_string()).unwrap_or_default(),
+            Self::Responded(body) => body.get("status").map_or_default(|status| status.to_string()),
             outcome => outcome.reason().map_or(&reply.response, |reason| &reason.detail).clone(),
         }
     }

@@ -85,7 +85,7 @@ impl RepeatPolicy {
     pub fn for_send(send: &OutboundMessage, context: &PolicyContext<'_>) -> Self {
         let Some(channel) = context.taxonomy.channels.get(&send.kind.channel) else { return Self::Always };
         let is_key_expired = || {
-            let step_providers = context.message(send).map(|message| message.providers).unwrap_or_default();
+            let step_providers = context.message(send).map_or_default(|message| message.providers);
             let providers = context.capabilities.providers_of(step_providers, channel);
             let key_lifetime = providers.iter().filter_map(|name| context.capabilities.key_lifetimes.get(name)).min();
             let first_attempt = current(send).map_or(context.at, |attempts| attempts.since);

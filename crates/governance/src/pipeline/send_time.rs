@@ -8,7 +8,7 @@ use baton_model::plural::counted;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::time::saturating_add;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, Unit, ZonedRound};
+use jiff::{SignedDuration, Timestamp, Unit, ZonedDateTimeRound};
 
 use super::quiet_hours::ApplicableQuietHours;
 use super::{SendCandidate, StageRefusal, passed, refused};
@@ -81,8 +81,9 @@ pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>
 /// Returns the starts of the next [`HOURS_MAX`] local hours after `at`.
 fn hours_after(at: Timestamp, zone: &TimeZone) -> impl Iterator<Item = Timestamp> {
     let hour = SignedDuration::from_hours(1);
-    let hour_start =
-        at.to_zoned(zone.clone()).round(ZonedRound::new().smallest(Unit::Hour).mode(jiff::RoundMode::Trunc));
+    let hour_start = at
+        .to_zoned_datetime(zone.clone())
+        .round(ZonedDateTimeRound::new().smallest(Unit::Hour).mode(jiff::RoundMode::Trunc));
     let first = hour_start.map_or(at, |hour_start| hour_start.timestamp());
     std::iter::successors(Some(saturating_add(first, hour)), move |last| Some(saturating_add(*last, hour)))
         .take(HOURS_MAX)

@@ -72,7 +72,7 @@ fn check_rule(
     let (detail, check_detail, wake) = match (is_suppressed, cools_until) {
         (true, _) => (format!("`{id}`"), format!("`{id}`"), next_flip.map(cooldown_end)),
         (false, Some(until)) => {
-            let resume = policy.resume.map(|resume| format!("{} ", resume.in_words())).unwrap_or_default();
+            let resume = policy.resume.map_or_default(|resume| format!("{} ", resume.in_words()));
             let check_detail = format!("silent until {resume}after its rule was last true");
             (format!("`{id}` is waiting to resume"), check_detail, Some(until))
         }
@@ -119,7 +119,7 @@ fn update_cooldown(
         (true, _) => Some(Cooldown::RuleTrue { next_flip: outcome.next_flip }),
         (false, Some(Cooldown::RuleTrue { .. })) => Some(Cooldown::RuleFalseSince(context.at)),
         (false, Some(Cooldown::RuleFalseSince(since))) => {
-            Some(Cooldown::RuleFalseSince(since)).filter(|_| !has_cooled_down(since))
+            (!has_cooled_down(since)).then_some(Cooldown::RuleFalseSince(since))
         }
         (false, None) => None,
     };

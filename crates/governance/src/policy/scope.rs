@@ -78,7 +78,7 @@ impl MessageScope {
         match self {
             Self::Same(ScopeGrouping::Global | ScopeGrouping::Category) => String::new(),
             Self::Same(ScopeGrouping::Channel) => by(&send.kind.channel),
-            Self::Same(ScopeGrouping::Topic) => send.kind.topic.as_ref().map(about).unwrap_or_default(),
+            Self::Same(ScopeGrouping::Topic) => send.kind.topic.as_ref().map_or_default(about),
             Self::Only(ScopeFilter::Channel(channel)) => by(channel),
             Self::Only(ScopeFilter::Topic(topic)) => about(topic),
         }

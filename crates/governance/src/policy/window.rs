@@ -117,7 +117,7 @@ impl CalendarPeriod {
             Self::Week => first.checked_add(1.week()),
             Self::Month => first.checked_add(1.month()),
         };
-        let midnight = next.ok().and_then(|date| date.to_zoned(zone.clone()).ok());
+        let midnight = next.ok().and_then(|date| date.to_zoned_datetime(zone.clone()).ok());
         midnight.map_or(Timestamp::MAX, |zoned| to_millis(zoned.timestamp()))
     }
 

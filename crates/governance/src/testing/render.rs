@@ -22,7 +22,7 @@ pub(crate) fn render(decision: &SendDecision) -> String {
         }
         other => panic!("governance never decides {other:?}"),
     };
-    let next = decision.next_wake.map(|next| format!(" next {}", format_instant(next))).unwrap_or_default();
+    let next = decision.next_wake.map_or_default(|next| format!(" next {}", format_instant(next)));
     let outbox = match decision.outbox {
         Some(OutboxChange::Release(_)) => " +outbox",
         Some(OutboxChange::Withdraw(_)) => " -outbox",

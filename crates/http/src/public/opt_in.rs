@@ -38,7 +38,7 @@ pub(super) async fn serve(
         Err(error) => return page.error_response(&error),
     };
     let page = page.for_recipient(&opt_in.recipient);
-    let (name, description) = opt_in.topic.as_ref().map(|topic| page.topic(topic)).unwrap_or_default();
+    let (name, description) = opt_in.topic.as_ref().map_or_default(|topic| page.topic(topic));
     let lines = [page.brand.name.as_deref().unwrap_or_default(), name, description, page.text(Text::ConfirmStatement)];
     let wording = lines.into_iter().filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n");
     let hash = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&wording));

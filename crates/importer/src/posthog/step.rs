@@ -51,7 +51,7 @@ impl<'a> ActionConverter<'a, '_> {
                 json!({"exit": slug(reason).replace('-', "_")})
             }
             other => {
-                let template = config["template_id"].as_str().map(|id| format!(" with `{id}`")).unwrap_or_default();
+                let template = config["template_id"].as_str().map_or_default(|id| format!(" with `{id}`"));
                 note(report, format!("Baton has no equivalent of `{other}`{template}: define this step yourself"));
                 Value::Null
             }

@@ -95,7 +95,7 @@ impl MailboxReader {
             for uid in uids.iter().take(EMAILS_PER_WRITE) {
                 // The next search shows whether someone has moved the email away.
                 let Some((raw, received_at)) = session.fetch(*uid).await? else {
-                    missing = Some(*uid).filter(|_| *uid == uids[0]);
+                    missing = (*uid == uids[0]).then_some(*uid);
                     break;
                 };
                 let age = match position.age_of(received_at) {

@@ -45,7 +45,7 @@ impl Archiver {
                 round.groups.iter().map(|(group, state)| (GroupId(*group), state.position.index)).collect(),
             );
             let mut before = std::mem::take(&mut started);
-            let shared = system.leader_term().map(|_| self.shared_groups()).unwrap_or_default();
+            let shared = system.leader_term().map_or_default(|_| self.shared_groups());
             for group in shared.into_iter().chain(self.led_shards()) {
                 let number = group.id().0;
                 let Some(state) = round

@@ -30,7 +30,7 @@ pub(super) struct WebhookState {
 pub(super) struct WebhookFailure {
     pub outcome: ProviderOutcome,
     /// Its change, if it had only one.
-    pub change: Option<FailingChange>,
+    pub change: Option<Box<FailingChange>>,
 }
 
 /// A change that has failed in a request of its own.
@@ -116,7 +116,7 @@ impl WebhookState {
     pub(super) fn error(&self, consumer: &str) -> Option<String> {
         let failure = self.failures.values().min_by_key(|failure| !failure.is_refusal())?;
         let reason = redacted(failure.outcome.reason());
-        let Some(FailingChange { id, .. }) = &failure.change else { return Some(reason) };
+        let Some(FailingChange { id, .. }) = failure.change.as_deref() else { return Some(reason) };
         Some(format!(
             "{reason}. Later changes wait: fix the receiver, or give up on this change with \
              `baton feed skip {consumer} {id}`"
@@ -129,7 +129,7 @@ impl WebhookState {
     }
 
     fn failing_changes(&self) -> impl Iterator<Item = &FailingChange> {
-        self.failures.values().filter_map(|failure| failure.change.as_ref())
+        self.failures.values().filter_map(|failure| failure.change.as_deref())
     }
 }
 

@@ -242,7 +242,7 @@ impl WebhookSender {
                 }
                 // Many receivers respond with 500 to a change that they cannot store, so each retry is halved too.
                 Err(outcome) => {
-                    let change = (!sender.narrow(size)).then(|| FailingChange::new(pending[start]));
+                    let change = (!sender.narrow(size)).then(|| Box::new(FailingChange::new(pending[start])));
                     return Err(WebhookFailure { outcome, change });
                 }
             }

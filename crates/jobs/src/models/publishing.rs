@@ -50,7 +50,7 @@ impl ModelFitter {
         }
         let number = fit.number;
         let proposal = self.propose_fit(model, &fit).await?;
-        let concern = concern.map(|concern| format!("{concern}, and ")).unwrap_or_default();
+        let concern = concern.map_or_default(|concern| format!("{concern}, and "));
         let detail = format!("fit {number} {concern}waits for approval as proposal {proposal}");
         Ok(pb::FitModelResponse { result: "proposed".to_owned(), detail, number, proposal })
     }

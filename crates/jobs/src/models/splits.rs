@@ -127,7 +127,7 @@ impl ModelFitter {
         if stopped.len() > before {
             let mut fit = current.cloned().unwrap_or_else(|| model.next_fit());
             let next = model.next_fit();
-            let weights = fit.split.take().map(|known| known.weights).unwrap_or_default();
+            let weights = fit.split.take().map_or_default(|known| known.weights);
             let split = Some(SplitFit { seed: split.seed.clone(), weights, stopped });
             self.publish_fit(
                 &Fit { number: next.number, based_on: next.based_on, split, ..fit },
@@ -154,7 +154,7 @@ fn tallies<'e>(
     };
     let tallies = |period: &pb::ExperimentPeriod| {
         let arms = split.variants.iter().map(|variant| period.arms.iter().find(|arm| arm.name == variant.id));
-        arms.map(|arm| arm.map(tally).unwrap_or_default()).collect()
+        arms.map(|arm| arm.map_or_default(tally)).collect()
     };
     let periods = experiment.basis.iter().flat_map(|basis| &basis.periods).filter(|period| period.fit.is_some());
     let metric = if margin.is_some() { "Value per participant, after costs" } else { "Conversions per participant" };

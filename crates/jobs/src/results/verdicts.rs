@@ -46,7 +46,7 @@ pub(super) fn prepare(
         partial_counts: encode_evidence(evidence).into(),
         ..Default::default()
     });
-    let stops = split.map(|split| split.stops(split.fit(current))).unwrap_or_default();
+    let stops = split.map_or_default(|split| split.stops(split.fit(current)));
     for (index, arm) in experiment.arms.iter_mut().enumerate() {
         let stopped = stops.iter().any(|stop| stop.variant == arm.name).then_some("stopped");
         let finding = string_or_empty(stopped.or((index > 0).then_some(&experiment.obstacle)));

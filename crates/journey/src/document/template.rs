@@ -165,7 +165,7 @@ impl TemplateDocument {
     pub fn default_content(&self) -> TemplateContent {
         let Self { from, reply_to, subject, text, html, mjml, held, cc, bcc, headers, attachments, utm, .. } =
             self.clone();
-        let [cc, bcc] = [cc, bcc].map(|addresses| addresses.map(|addresses| addresses.0).unwrap_or_default());
+        let [cc, bcc] = [cc, bcc].map(|addresses| addresses.map_or_default(|addresses| addresses.0));
         TemplateContent {
             from,
             reply_to,

@@ -59,7 +59,7 @@ pub(super) fn ambiguous_send(journey: &Journey, set: &Definitions, reporter: &mu
 /// Reports quiet hours that apply to an inbox only because they name no channels.
 pub(super) fn quiet_inbox(policy: &YamlNode, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
     let Some(inbox) = set.taxonomy.channels.values().find(|channel| channel.kind == ChannelKind::Inbox) else { return };
-    for (index, check) in policy.get("checks").map(YamlNode::items).unwrap_or_default().iter().enumerate() {
+    for (index, check) in policy.get("checks").map_or_default(YamlNode::items).iter().enumerate() {
         if check.get("quiet_hours").is_some_and(|hours| hours.get("channels").is_none()) {
             let message = format!(
                 "quiet hours also keep the inbox `{}` empty, although it disturbs nobody: list the `channels` that \

@@ -96,7 +96,7 @@ fn prediction(
             ReferenceTarget::EventWindow(span) | ReferenceTarget::MessageWindow(span) => Some(in_days(span)),
             _ => None,
         });
-    let signals = document.tree.get("signals").map(YamlNode::items).unwrap_or_default().iter();
+    let signals = document.tree.get("signals").map_or_default(YamlNode::items).iter();
     let rules = signals.filter_map(|signal| signal.get("when").or(signal.get("history")));
     Some(ScorePrediction {
         event: name,

@@ -229,7 +229,7 @@ fn merging_variants(steps: &[JourneyStep], documents: &[StepDocument], reporter:
 
 /// Reports the unknown fields in the [`LENIENT_SETTINGS`] of a journey.
 fn ignored_fields(journey: &YamlNode, reporter: &mut DocumentReporter<'_>) {
-    for (index, step) in journey.get("steps").map(YamlNode::items).unwrap_or_default().iter().enumerate() {
+    for (index, step) in journey.get("steps").map_or_default(YamlNode::items).iter().enumerate() {
         for (setting, form, known) in LENIENT_SETTINGS {
             let Some(map) = step.get("message").and_then(|message| message.get(setting)?.get(form)) else { continue };
             for name in map.fields().iter().map(|field| field.name.as_str()).filter(|name| *name != known) {
@@ -246,7 +246,7 @@ fn ignored_fields(journey: &YamlNode, reporter: &mut DocumentReporter<'_>) {
 
 /// Reports the scopes of a policy that lack their id, such as `{topic: }`, which the parser reads as `topic`.
 fn empty_scopes(policy: &YamlNode, reporter: &mut DocumentReporter<'_>) {
-    for (index, item) in policy.get("checks").map(YamlNode::items).unwrap_or_default().iter().enumerate() {
+    for (index, item) in policy.get("checks").map_or_default(YamlNode::items).iter().enumerate() {
         for check in item.fields() {
             let Some([scope]) = check.value.get("scope").map(YamlNode::fields) else { continue };
             let name = scope.name.as_str();

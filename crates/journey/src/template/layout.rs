@@ -62,7 +62,7 @@ impl<'b> EmailLayout<'b> {
         let shares_column = components.len() == 1 && block.products.is_none() && block.mjml.is_none();
         self.set_shared_column(shares_column);
         self.begin(field);
-        let condition = block.condition.as_ref().map(|condition| format!("{{% if {condition} %}}")).unwrap_or_default();
+        let condition = block.condition.as_ref().map_or_default(|condition| format!("{{% if {condition} %}}"));
         self.push(&condition, &condition);
         if shares_column {
             // The attribute goes between the component's name and its first attribute.
@@ -219,7 +219,7 @@ fn cart(block: &CartBlock) -> (String, String) {
 
 /// Replaces the word `MONEY` in a pattern by the filter that formats a price.
 fn with_currency(pattern: &str, currency: Option<&String>) -> String {
-    pattern.replace(" MONEY", &currency.map(|code| format!(" | local_money: '{code}'")).unwrap_or_default())
+    pattern.replace(" MONEY", &currency.map_or_default(|code| format!(" | local_money: '{code}'")))
 }
 
 /// Returns the brand's logo, or else its name. Many email clients do not show a logo with a `data:` URL.

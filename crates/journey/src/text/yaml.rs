@@ -195,6 +195,16 @@ impl<'de> Visitor<'de> for RawVisitor {
         Ok(i64::try_from(number).map_or(RawValue::Float(number as f64), RawValue::Int))
     }
 
+    #[expect(clippy::cast_precision_loss, reason = "integers beyond i64 become floats, as in JavaScript")]
+    fn visit_i128<E>(self, number: i128) -> Result<RawValue, E> {
+        Ok(RawValue::Float(number as f64))
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "integers beyond i64 become floats, as in JavaScript")]
+    fn visit_u128<E>(self, number: u128) -> Result<RawValue, E> {
+        Ok(RawValue::Float(number as f64))
+    }
+
     fn visit_f64<E: serde::de::Error>(self, number: f64) -> Result<RawValue, E> {
         if number.is_finite() { Ok(RawValue::Float(number)) } else { Err(E::custom("a number must be finite")) }
     }

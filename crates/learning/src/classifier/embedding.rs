@@ -139,7 +139,7 @@ impl<'c> Centroids<'c> {
         let centroid = |name: &'c String| {
             let own = examples.labels.get(name).map(|(_, sum)| &sum[..]);
             // Examples say nothing about a label that none of them has.
-            let mut rest = own.map(|_| examples.all.clone()).unwrap_or_default();
+            let mut rest = own.map_or_default(|_| examples.all.clone());
             add(&mut rest, own.unwrap_or_default(), -1.0);
             let others = if labelling.is_exclusive { Vec::new() } else { otherwise(&rest) };
             Some(LabelCentroid {

@@ -74,7 +74,7 @@ impl BackupService {
         if !writes.is_empty() {
             self.restore_shard(shard, &backup, as_of, |_| Ok(writes)).await?;
         }
-        let next_page_token = last.map(|last| page::encode_token(LIST, last.as_str())).unwrap_or_default();
+        let next_page_token = last.map_or_default(|last| page::encode_token(LIST, last.as_str()));
         Ok(pb::RestoreErasuresResponse { customers, next_page_token })
     }
 }

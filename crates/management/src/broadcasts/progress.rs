@@ -86,7 +86,7 @@ impl JourneyService {
         let latest = period(-12);
         let pause = self.pause_of(&journey.id);
         let row = counts.and_then(|counts| counts.rows.iter().find(|row| row.journey == journey.id.as_str()));
-        let progress = counts.map(|_| row.map(|row| progress(row, set.is_cancelled(&journey.id))).unwrap_or_default());
+        let progress = counts.map(|_| row.map_or_default(|row| progress(row, set.is_cancelled(&journey.id))));
         let is_idle = progress.is_some_and(|progress| progress.waiting == 0);
         let lag = if counts.is_some_and(|counts| counts.is_adopting) { ADOPTION_LAG } else { ENTRY_LAG };
         // A broadcast scheduled in local time starts when that time has come for the first customer.
@@ -111,7 +111,7 @@ impl JourneyService {
             end_time: latest.map(|(_, last)| instant::to_pb(last)),
             pause: pause.as_ref().map(profile::pause_to_pb),
             progress,
-            rates: row.map(|row| rates(row, campaign_setup(journey, set))).unwrap_or_default(),
+            rates: row.map_or_default(|row| rates(row, campaign_setup(journey, set))),
             send_time: here.map(|(first, _)| instant::to_pb(first)),
             is_local_time: earliest.map(|(first, _)| first) != latest.map(|(first, _)| first),
             channel: string_or_empty(journey.messages().find_map(|(_, message)| message.channels.first())),

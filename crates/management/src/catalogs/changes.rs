@@ -93,7 +93,7 @@ pub fn merge(
 
 fn apply_change(before: Option<&EncodedFields>, change: ItemChange) -> Option<EncodedFields> {
     let (mut fields, stated) = match change {
-        ItemChange::Merge(stated) => (before.map(EncodedFields::to_fields).unwrap_or_default(), stated),
+        ItemChange::Merge(stated) => (before.map_or_default(EncodedFields::to_fields), stated),
         ItemChange::Replace(stated) => (Fields::new(), stated),
         ItemChange::Remove => return None,
     };

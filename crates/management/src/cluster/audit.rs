@@ -22,8 +22,7 @@ impl ClusterService {
         entries.truncate(size);
         let entries = self.list.resolve(entries).await.map_err(ClusterError::from)?;
         let last = entries.last().filter(|_| more);
-        let next_page_token =
-            last.map(|entry| page::encode_token(AUDIT, &entry.number.to_string())).unwrap_or_default();
+        let next_page_token = last.map_or_default(|entry| page::encode_token(AUDIT, &entry.number.to_string()));
         Ok(pb::AuditLog { entries: entries.into_iter().map(entry_to_pb).collect(), next_page_token })
     }
 }

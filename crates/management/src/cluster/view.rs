@@ -51,7 +51,7 @@ impl ClusterService {
         let known = topology.nodes.values().map(|node| (node.node, self.peer_view(node, &lags)));
         let mut nodes: BTreeMap<_, _> = known.collect();
         // A node that is not in the topology yet has no zone or capacity.
-        let (zone, capacity) = nodes.remove(&here).map(|node| (node.zone, node.capacity)).unwrap_or_default();
+        let (zone, capacity) = nodes.remove(&here).map_or_default(|node| (node.zone, node.capacity));
         nodes.insert(here, pb::Node { zone, capacity, ..self.this_node() });
         for (node, record) in &topology.restrictions {
             if let Some(view) = nodes.get_mut(node) {
@@ -112,7 +112,7 @@ impl ClusterService {
                 self.providers.inbound_warnings(self.definitions.newest().current()),
                 self.syncs.warnings(),
                 self.feed.warnings(),
-                self.archiver.as_deref().map(Archiver::warnings).unwrap_or_default(),
+                self.archiver.as_deref().map_or_default(Archiver::warnings),
                 self.conversations.warnings(),
                 self.embeddings.warnings(),
                 self.definitions.newest().current().rebuild_warnings(),
@@ -127,10 +127,7 @@ impl ClusterService {
                 .map(JobStatus::problem)
                 .chain(self.archiver.iter().flat_map(|archiver| archiver.problems()))
                 .collect(),
-            provider_digest: format!(
-                "{:.16x}",
-                Sha256::digest(format!("{:?}", self.customers.settings().capabilities))
-            ),
+            provider_digest: hex::encode(&Sha256::digest(format!("{:?}", self.customers.settings().capabilities))[..8]),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_seconds: self.vitals.uptime().as_secs(),
             disk_free_bytes,
@@ -166,7 +163,7 @@ impl ClusterService {
     /// Describes a shard from its local replica. Without one, only its placement is known.
     fn shard_view(&self, shard: ShardId, topology: &Topology, observed: &ObservedState) -> pb::Shard {
         let served = self.shards.get(shard);
-        let status = served.as_ref().map(|served| served.handle.status()).unwrap_or_default();
+        let status = served.as_ref().map_or_default(|served| served.handle.status());
         // A leader that has lost its quorum makes no decisions, although it may still consider itself the leader.
         let leads = status.leading && served.as_ref().is_some_and(|served| served.group.has_quorum());
         let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);

@@ -148,7 +148,7 @@ impl PreparedPreview {
             extras,
             problems: holes,
         } = message;
-        let (journey, step) = step.map(|(journey, step)| (journey.to_string(), step.to_string())).unwrap_or_default();
+        let (journey, step) = step.map_or_default(|(journey, step)| (journey.to_string(), step.to_string()));
         let hole = |PreviewProblem { part, variable, reason }| pb::Hole { part, variable, reason };
         let kind = channel.as_ref().and_then(|id| definitions.taxonomy.channels.get(id)).map(|channel| channel.kind);
         let sms = text.as_deref().filter(|_| kind == Some(ChannelKind::Sms));
@@ -163,8 +163,8 @@ impl PreparedPreview {
             html: html.unwrap_or_default(),
             extras: email_extras::to_pb(extras),
             held: held.map(provider_template::to_pb),
-            language: language.map(|language| language.to_string()).unwrap_or_default(),
-            channel: channel.map(|channel| channel.to_string()).unwrap_or_default(),
+            language: language.map_or_default(|language| language.to_string()),
+            channel: channel.map_or_default(|channel| channel.to_string()),
             is_mail: request.form != MessageFormat::Note,
             journey,
             step,

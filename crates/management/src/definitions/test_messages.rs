@@ -126,7 +126,7 @@ impl DefinitionService {
         let screening =
             ScreeningInput { journey: None, destination, contact: ContactIntent::TRANSACTIONAL, profile: None };
         let courier = self.courier.clone();
-        let route = DeliveryRoute::urgent(channel, known.map(|known| known.providers).unwrap_or_default());
+        let route = DeliveryRoute::urgent(channel, known.map_or_default(|known| known.providers));
         // Spawned, so that the attempt finishes even if the caller disconnects.
         let attempt = tokio::spawn(async move {
             let Some(mut admission) = courier.admit(route.clone(), 1, SHORT_ADMISSION_WAIT).await.pop() else {

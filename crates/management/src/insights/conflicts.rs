@@ -144,7 +144,7 @@ impl Campaigns {
         for (index, (journey, forecast)) in self.all.iter().enumerate() {
             let own_days = forecast.days.is_none().then(|| {
                 let entry = customer.next_entry(journey, &environment);
-                entry.map(|entry| forecast.days_after(entry, &self.horizon)).unwrap_or_default()
+                entry.map_or_default(|entry| forecast.days_after(entry, &self.horizon))
             });
             if own_days.as_ref().is_none_or(|days| !days.is_empty()) && customer.is_eligible(journey, &environment) {
                 admitting.push((index, own_days));
@@ -156,7 +156,7 @@ impl Campaigns {
                 if own.is_some() || others.is_some() {
                     let days = own.as_ref().or(self.all[*one].1.days.as_ref());
                     let days = days.zip(others.as_ref().or(self.all[*other].1.days.as_ref()));
-                    common = days.map(|(days, others)| days & others).unwrap_or_default();
+                    common = days.map_or_default(|(days, others)| days & others);
                     if common.is_empty() {
                         continue;
                     }

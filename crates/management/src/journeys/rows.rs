@@ -16,7 +16,7 @@ pub(super) fn to_pb(
     sums: BTreeMap<CounterKind, StatsCell>,
     calendar: &StatsCalendar,
 ) -> pb::Figures {
-    let (split, variant) = group.variant.map(|variant| (variant.split.to_string(), variant.id)).unwrap_or_default();
+    let (split, variant) = group.variant.map_or_default(|variant| (variant.split.to_string(), variant.id));
     let mut row = pb::Figures {
         journey: string_or_empty(group.journey),
         segment: string_or_empty(group.segment),

@@ -49,7 +49,7 @@ impl ModelService {
                     (FitTable::Embeddings { examples, fallback: words.ok().map(|(words, _)| words) }, quality)
                 }
                 (words, None) => {
-                    return FitOutcome::TooLittleData(words.err().map(|error| error.to_string()).unwrap_or_default());
+                    return FitOutcome::TooLittleData(words.err().map_or_default(|error| error.to_string()));
                 }
             };
             FitOutcome::WithTable { fit, table: table.encode() }

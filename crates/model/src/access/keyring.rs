@@ -145,7 +145,7 @@ impl Keyring {
         // Without an overlap, drop the old secret, so that a node whose clock is behind does not accept it.
         key.previous = (until > now).then_some((old, until));
         if let Some(browser) = &mut key.browser {
-            browser.previous_signing = Some(std::mem::replace(&mut browser.signing, signing)).filter(|_| until > now);
+            browser.previous_signing = (until > now).then_some(std::mem::replace(&mut browser.signing, signing));
         }
         key.expires_at = key.expires_at.map(|end| saturating_add(now, end.duration_since(key.issued_at)));
         key.issued_at = now;

@@ -39,7 +39,7 @@ fn utc_fast_path_matches_calendar_arithmetic() {
             let span: CalendarSpan = span.parse().unwrap();
             let instant: Timestamp = instant.parse().unwrap();
             let limit = if span.units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
-            let sum = instant.to_zoned(TimeZone::UTC).checked_add(span.units);
+            let sum = instant.to_zoned_datetime(TimeZone::UTC).checked_add(span.units);
             let sum = sum.map_or(limit, |sum| crate::time::to_millis(sum.timestamp()));
             assert_eq!(span.after(instant, &TimeZone::UTC), sum, "{span} after {instant}");
         }

@@ -198,7 +198,7 @@ impl ProviderSlot {
     pub async fn deliver(&mut self, delivery: DeliveryAttempt) -> AttemptReport {
         let Some(GatePermit { provider: index, pass }) = self.permit else {
             let channel = delivery.channel;
-            let platform = delivery.device.map(|device| device.kind).unwrap_or_default();
+            let platform = delivery.device.map_or_default(|device| device.kind);
             let reason =
                 format!("no provider of channel `{channel}` supports devices of type `{platform}`: check `platforms`");
             return AttemptReport {

@@ -44,7 +44,7 @@ impl Clock for TestClock {
     }
 
     fn machine_now(&self) -> MachineTime {
-        MachineTime(self.began.map(|began| began.elapsed()).unwrap_or_default() + *self.skipped.lock().unwrap())
+        MachineTime(self.began.map_or_default(|began| began.elapsed()) + *self.skipped.lock().unwrap())
     }
 
     fn until(&self, _instant: Timestamp) -> Option<Duration> {

@@ -123,7 +123,7 @@ impl SinkReceipts {
         } else {
             state.body_bytes += if keeps_body { body.len() } else { 0 };
             let body = keeps_body.then_some(body);
-            let mut permits = state.refused.remove(&send).map(|refused| refused.permits).unwrap_or_default();
+            let mut permits = state.refused.remove(&send).map_or_default(|refused| refused.permits);
             permits.push(newest);
             state.by_send.insert(send, SinkReceipt { attempts: 1, newest, permits, body });
         }

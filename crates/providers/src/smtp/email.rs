@@ -57,7 +57,7 @@ pub(super) fn build(
         .to(mailbox("to", &email.to)?)
         .subject(email.subject.as_str())
         .message_id(Some(message_id))
-        .date(SystemTime::from(delivery.attempted_at));
+        .date(SystemTime::try_from(delivery.attempted_at).expect("Unix can represent every timestamp"));
     if let Some(text) = &email.reply_to {
         builder = builder.reply_to(mailbox("reply_to", text)?);
     }

@@ -19,7 +19,7 @@ pub(super) fn encode(events: &[IngestEvent]) -> AsciiMetadataValue {
 
 /// Gives the events that another node has forwarded their origins. A node of the last release sends none.
 pub(super) fn restore(metadata: &MetadataMap, events: &mut [ParsedEvent]) {
-    let letters = metadata.get(HEADER).map(AsciiMetadataValue::as_encoded_bytes).unwrap_or_default();
+    let letters = metadata.get(HEADER).map_or_default(AsciiMetadataValue::as_encoded_bytes);
     for (index, parsed) in events.iter_mut().enumerate() {
         if let Ok(one) = parsed {
             let number = letters.get(index).and_then(|letter| letter.checked_sub(FIRST_LETTER));

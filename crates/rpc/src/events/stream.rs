@@ -245,7 +245,7 @@ impl IngestSession {
 
     /// Merges the router's results with those of the events that were not routed, and acknowledges them all.
     fn finish_call(&mut self, BatchResults { results, hints }: BatchResults) -> pb::IngestStreamResponse {
-        let events = self.call.take().map(|call| call.events).unwrap_or_default();
+        let events = self.call.take().map_or_default(|call| call.events);
         let mut routed = results.into_iter();
         let mut results = Vec::with_capacity(events.len());
         for event in events {

@@ -168,7 +168,7 @@ fn request_from_pb(request: pb::JoinRequest) -> JoinRequest {
 
 fn response_to_pb(response: &JoinResponse) -> pb::JoinResponse {
     let JoinResponse { cluster, node, system_replica, shard_count, is_secured } = *response;
-    let cluster_id = cluster.map(|id| id.to_string()).unwrap_or_default();
+    let cluster_id = cluster.map_or_default(|id| id.to_string());
     pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_secured, cluster_id }
 }
 

@@ -2,7 +2,7 @@
 
 use baton_model::value::Value;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp, Zoned};
+use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 use super::datum::{Datum, EvaluationError, EvaluationResult};
 use super::kind::ValueKind;
@@ -165,9 +165,9 @@ impl CelFunction {
             (Self::Get(part), [operand, named @ ..]) => {
                 let named =
                     named.first().map_or(Some(TimeZone::UTC), |name| name.text().and_then(baton_model::time::zone));
-                let instant = operand.instant().zip(named).map(|(instant, zone)| instant.to_zoned(zone));
+                let instant = operand.instant().zip(named).map(|(instant, zone)| instant.to_zoned_datetime(zone));
                 // A date without an offset has the same components in every time zone.
-                let date = || operand.local()?.to_zoned(TimeZone::UTC).ok();
+                let date = || operand.local()?.to_zoned_datetime(TimeZone::UTC).ok();
                 let zoned = instant.or_else(date).ok_or_else(invalid)?;
                 Ok(Datum::owned(part.extract_from_zoned(&zoned)))
             }
@@ -189,7 +189,7 @@ impl CelFunction {
 
 impl TimeComponent {
     /// Returns the component as CEL numbers it: months and days start at 0, except in `getDate`, and Sunday is 0.
-    fn extract_from_zoned(self, zoned: &Zoned) -> i64 {
+    fn extract_from_zoned(self, zoned: &ZonedDateTime) -> i64 {
         match self {
             Self::FullYear => zoned.year().into(),
             Self::Month => i64::from(zoned.month()) - 1,

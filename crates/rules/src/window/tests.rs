@@ -109,7 +109,7 @@ proptest! {
         counts in prop::collection::vec(any::<bool>(), 1..4),
     ) {
         let quarter = |quarters: i64| SignedDuration::from_mins(15 * quarters);
-        let first_day = jiff::civil::date(year, 1, 1).to_zoned(TimeZone::UTC).unwrap().timestamp();
+        let first_day = jiff::civil::date(year, 1, 1).to_zoned_datetime(TimeZone::UTC).unwrap().timestamp();
         let at = first_day + quarter(base);
         let window = within(&span);
         let EventWindow::Within(length) = &window else { unreachable!() };

@@ -66,7 +66,7 @@ impl FailureLatch {
     }
 
     fn record_failure(&self, error: &RecordError) {
-        let cause = error.source().map(|source| format!(": {source}")).unwrap_or_default();
+        let cause = error.source().map_or_default(|source| format!(": {source}"));
         let failed = StoreFailedError { reason: format!("{error}{cause}").into() };
         self.first_failure.send_if_modified(|current| {
             let is_first = current.is_none();

@@ -43,7 +43,7 @@ impl CustomerRows {
     ///
     /// Fails if the rows cannot be read.
     pub fn read(records: &dyn Records, id: &CustomerId) -> Result<Self, ReadRowError> {
-        Ok(load_customer_lazily(records, id)?.as_ref().map(Self::from_customer).unwrap_or_default())
+        Ok(load_customer_lazily(records, id)?.as_ref().map_or_default(Self::from_customer))
     }
 
     /// Builds the rows that [`CustomerRows::read`] would return. All decisions of `customer` must already be in the

@@ -12,7 +12,7 @@ pub fn redact_panics() {
     std::panic::set_hook(Box::new(|panic| {
         let thread = std::thread::current();
         let name = thread.name().unwrap_or("<unnamed>");
-        let location = panic.location().map(ToString::to_string).unwrap_or_default();
+        let location = panic.location().map_or_default(ToString::to_string);
         let backtrace = Backtrace::capture();
         let frames =
             if backtrace.status() == BacktraceStatus::Captured { backtrace.to_string() } else { String::new() };

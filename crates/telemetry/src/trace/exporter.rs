@@ -29,6 +29,10 @@ impl TraceExporter {
     /// Turns tracing on. Call it once. `ratio` is the share of requests without a `traceparent` that are sampled.
     pub fn start(endpoint: &str, ratio: f64, instance: String) -> Result<Self, ExporterBuildError> {
         // The HTTP client needs a crypto provider. This fails only if one is already installed.
+        #[expect(
+            deprecated,
+            reason = "TLS uses ring like all other cryptography, so it has no post-quantum key exchange"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let url = format!("{}/v1/traces", endpoint.trim_end_matches("/v1/traces"));
         let exporter = SpanExporter::builder().with_http().with_endpoint(url).build()?;

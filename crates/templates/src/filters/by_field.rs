@@ -25,17 +25,17 @@ fn select_items(input: &FilterInput<'_>, wanted: bool) -> FilterResult {
 
 pub(super) fn find(input: &FilterInput<'_>) -> FilterResult {
     let found = match_items(input)?.and_then(|matched| matched.into_iter().find(|(_, is_match)| *is_match));
-    Ok(found.map(|(item, _)| item).unwrap_or_default())
+    Ok(found.map_or_default(|(item, _)| item))
 }
 
 pub(super) fn find_index(input: &FilterInput<'_>) -> FilterResult {
     let found = match_items(input)?.and_then(|matched| matched.iter().position(|(_, is_match)| *is_match));
-    Ok(found.map(LiquidValue::count).unwrap_or_default())
+    Ok(found.map_or_default(LiquidValue::count))
 }
 
 pub(super) fn has(input: &FilterInput<'_>) -> FilterResult {
     let found = match_items(input)?.map(|matched| matched.iter().any(|(_, is_match)| *is_match));
-    Ok(found.map(LiquidValue::Bool).unwrap_or_default())
+    Ok(found.map_or_default(LiquidValue::Bool))
 }
 
 /// Returns each item with whether it matches the arguments, or `None` if some item cannot have fields.

@@ -8,7 +8,7 @@ use jiff::civil::{DateTime, Time};
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::fmt::{rfc2822, temporal};
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 
 use super::{FilterInput, FilterResult};
 use crate::value::LiquidValue;
@@ -38,10 +38,10 @@ pub(super) fn named_zone(input: &FilterInput<'_>) -> Result<Option<TimeZone>, St
     }
 }
 
-pub(super) fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<Zoned> {
+pub(super) fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<ZonedDateTime> {
     let seconds = |seconds| Timestamp::from_second(seconds).ok();
     let text = match &input.value {
-        LiquidValue::Number(number) => return Some(seconds(number.truncate())?.to_zoned(zone)),
+        LiquidValue::Number(number) => return Some(seconds(number.truncate())?.to_zoned_datetime(zone)),
         LiquidValue::Text(text) if ["now", "today"].contains(&&*text.to_ascii_lowercase()) => input.now?.to_text(),
         LiquidValue::Text(text) => text.trim().into(),
         _ => return None,
@@ -51,8 +51,8 @@ pub(super) fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<Zoned> 
         Err(_) => text.parse().ok().or_else(|| with_offset(&text)),
     };
     match exact {
-        Some(instant) => Some(instant.to_zoned(zone)),
-        None => civil(&text)?.to_zoned(zone).ok(),
+        Some(instant) => Some(instant.to_zoned_datetime(zone)),
+        None => civil(&text)?.to_zoned_datetime(zone).ok(),
     }
 }
 

@@ -68,15 +68,15 @@ pub(super) fn join(input: &FilterInput<'_>) -> FilterResult {
 /// Returns the first item of a list, or the first character of a string.
 pub(super) fn first(input: &FilterInput<'_>) -> FilterResult {
     Ok(match &input.value {
-        LiquidValue::Text(text) => LiquidValue::text(text.chars().next().map(String::from).unwrap_or_default()),
-        LiquidValue::Map(fields) => fields.iter().next().map(|(name, value)| pair(name, value)).unwrap_or_default(),
+        LiquidValue::Text(text) => LiquidValue::text(text.chars().next().map_or_default(String::from)),
+        LiquidValue::Map(fields) => fields.iter().next().map_or_default(|(name, value)| pair(name, value)),
         value => value.field("first").unwrap_or_default(),
     })
 }
 
 pub(super) fn last(input: &FilterInput<'_>) -> FilterResult {
     Ok(match &input.value {
-        LiquidValue::Text(text) => LiquidValue::text(text.chars().next_back().map(String::from).unwrap_or_default()),
+        LiquidValue::Text(text) => LiquidValue::text(text.chars().next_back().map_or_default(String::from)),
         LiquidValue::Map(_) => LiquidValue::Nil,
         value => value.field("last").unwrap_or_default(),
     })

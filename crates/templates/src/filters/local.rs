@@ -5,7 +5,7 @@ use baton_model::time;
 use jiff::fmt::strtime;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 
 use super::date::{DIRECTIVE_BYTES, instant, named_zone};
 use super::money::CURRENCY_SYMBOLS;
@@ -31,7 +31,7 @@ pub(super) fn date(input: &FilterInput<'_>) -> FilterResult {
     let zone = named_zone(input)?.unwrap_or_else(|| recipient_zone(input));
     // A Unix time that is too large to be in seconds is in milliseconds.
     let in_milliseconds =
-        || Some(Timestamp::from_millisecond(input.value.to_text().parse().ok()?).ok()?.to_zoned(zone.clone()));
+        || Some(Timestamp::from_millisecond(input.value.to_text().parse().ok()?).ok()?.to_zoned_datetime(zone.clone()));
     let Some(time) = instant(input, zone.clone()).or_else(in_milliseconds) else { return Ok(input.value.clone()) };
     let text = strtime::format(translate(&format, &time, locale(input)?), &time);
     text.map(LiquidValue::text).map_err(|error| format!("invalid date format `{format}`: {error}"))
@@ -108,11 +108,11 @@ fn recipient_zone(input: &FilterInput<'_>) -> TimeZone {
 }
 
 fn message_field(input: &FilterInput<'_>, name: &str) -> String {
-    input.message.and_then(|message| message.field(name)).map(|value| value.to_text().into_owned()).unwrap_or_default()
+    input.message.and_then(|message| message.field(name)).map_or_default(|value| value.to_text().into_owned())
 }
 
 /// Replaces the directives of a format that depend on the language.
-fn translate(format: &str, time: &Zoned, locale: MessageLocale) -> String {
+fn translate(format: &str, time: &ZonedDateTime, locale: MessageLocale) -> String {
     let has_day = ["%d", "%-d", "%e", "%-e"].iter().any(|day| format.contains(day));
     let name = |names: &[&str], index: i8| {
         names.get(usize::try_from(index).ok()?).map(|name| name.trim().to_owned()).filter(|name| !name.is_empty())

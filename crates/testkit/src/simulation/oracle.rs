@@ -167,7 +167,7 @@ impl ShardOracle {
                 at: batch.at,
             };
             invariants::check_customer(self, before.as_ref(), &mut committed, &environment)?;
-            let earlier = before.map(|before| before.inputs).unwrap_or_default();
+            let earlier = before.map_or_default(|before| before.inputs);
             committed.inputs.splice(0..0, earlier);
             self.customers.insert(customer.clone(), committed);
         }

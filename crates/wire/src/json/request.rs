@@ -148,7 +148,7 @@ impl<'a> Visitor<'a> for Entries<'a> {
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut fields: A) -> Result<Self, A::Error> {
         while let Some(field) = fields.next_entry()? {
-            self.kept.extend(Some(field).filter(|_| self.count < self.kept_max));
+            self.kept.extend((self.count < self.kept_max).then_some(field));
             self.count += 1;
         }
         Ok(self)

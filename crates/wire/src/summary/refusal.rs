@@ -15,7 +15,7 @@ pub(super) fn why_not_sent(reason: &Reason, checks: &[CheckRecord]) -> String {
         ReasonCode::QuietHours => "quiet hours".to_owned(),
         ReasonCode::FrequencyCap => {
             let usage = seen.split(": ").find(|part| part.contains(" of "));
-            let policy = reason.detail.split('`').nth(1).map(|id| format!(" of policy {id}")).unwrap_or_default();
+            let policy = reason.detail.split('`').nth(1).map_or_default(|id| format!(" of policy {id}"));
             usage.map_or_else(|| describe_reason(reason), |usage| format!("frequency cap{policy} reached ({usage})"))
         }
         ReasonCode::MinGap => match seen.split_once(", ") {

@@ -47,7 +47,7 @@ pub fn of_send(
     let (Some(snapshot), Some(channel)) = (merge_snapshots(now, then), channel) else { return String::new() };
     let sentence = describe_send(&snapshot, channel, records, expires, clock);
     let bounced = send.and_then(|send| send.engagement.get().bounced);
-    let bounced = bounced.map(|at| format!(", and bounced on {}", clock.moment(at))).unwrap_or_default();
+    let bounced = bounced.map_or_default(|at| format!(", and bounced on {}", clock.moment(at)));
     one_line(&(sentence + &bounced), CHARS_MAX)
 }
 
@@ -108,7 +108,7 @@ fn describe_send(
             let wake = snapshot.wake.filter(|wake| expires.is_none_or(|expires| *wake <= expires));
             let (until, latest) = if wake.is_some() { (wake, "") } else { (expires, " at the latest") };
             let until = until.filter(|until| *until > clock.now);
-            let until = until.map(|until| format!(" until {}{latest}", clock.deadline(until))).unwrap_or_default();
+            let until = until.map_or_default(|until| format!(" until {}{latest}", clock.deadline(until)));
             let state = if matches!(snapshot.status, SendStatusChange::Deferred(_)) { "Deferred" } else { "Waiting" };
             format!("{state}{until}: {}", why_not_sent(reason, refusals(records)))
         }
@@ -163,7 +163,7 @@ fn deferral_reason(record: &DecisionRecord) -> Option<&Reason> {
 /// Explains whether the customer is in a segment. `rule` is the rule's current result, which takes effect at the next
 /// decision.
 pub fn of_segment(since: Option<Timestamp>, member: bool, rule: Option<&CheckRecord>, clock: Clock<'_>) -> String {
-    let since = since.map(|since| format!(" since {}", clock.moment(since))).unwrap_or_default();
+    let since = since.map_or_default(|since| format!(" since {}", clock.moment(since)));
     let sentence = match (member, rule) {
         (true, Some(rule)) if !rule.passed => {
             format!(
@@ -188,7 +188,7 @@ pub fn of_journey(
     clock: Clock<'_>,
 ) -> String {
     if let Some((since, step)) = stay {
-        let step = step.map(|step| format!(", at step {step}")).unwrap_or_default();
+        let step = step.map_or_default(|step| format!(", at step {step}"));
         return format!("In the journey since {}{step}", clock.moment(since));
     }
     let why = records.iter().rev().find_map(|record| match &record.verdict {

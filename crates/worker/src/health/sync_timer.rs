@@ -39,7 +39,7 @@ impl SyncTimer {
     /// Returns the duration of the last probe or of the oldest unfinished sync, whichever is longer.
     pub(super) fn longest(&self) -> Duration {
         let times = self.times();
-        times.running.first().map(Instant::elapsed).unwrap_or_default().max(times.last_probe)
+        times.running.first().map_or_default(Instant::elapsed).max(times.last_probe)
     }
 
     fn times(&self) -> MutexGuard<'_, SyncTimes> {

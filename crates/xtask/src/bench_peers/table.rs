@@ -84,9 +84,7 @@ fn row(
     let good: Vec<&Value> = reports.iter().filter_map(|report| report.as_ref().ok()).collect();
     if good.is_empty() {
         let why = reports.iter().find_map(|report| report.as_ref().err());
-        return why
-            .map(|why| format!("| {} | {} |\n", subject.name, why.replace(['\n', '|'], " ")))
-            .unwrap_or_default();
+        return why.map_or_default(|why| format!("| {} | {} |\n", subject.name, why.replace(['\n', '|'], " ")));
     }
     let baton: Vec<&Value> = baton.iter().filter_map(|report| report.as_ref().ok()).collect();
     let mut text = format!("| {} |", subject.name);

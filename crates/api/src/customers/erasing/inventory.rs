@@ -175,7 +175,7 @@ impl ErasureInventory {
         if let Some(kind) = rendered.channel_kind.filter(|_| !rendered.address.is_empty()) {
             self.add(kind.suppression_kind(), &rendered.address);
         }
-        let properties = rendered.event.as_ref().map(|event| event.properties.to_fields()).unwrap_or_default();
+        let properties = rendered.event.as_ref().map_or_default(|event| event.properties.to_fields());
         for fields in [&rendered.traits, &rendered.vars, &rendered.captured, &properties] {
             fields.values().for_each(|value| self.add_mentioned(value));
         }

@@ -132,7 +132,7 @@ impl Merger {
             };
             let warning =
                 EventWarning::new("merge_delayed", "anonymous_id", format!("{what} is delayed: {}", status.message()));
-            self.warnings.record_without_metric(&warning, Some(&request.customer).filter(|_| !is_erased));
+            self.warnings.record_without_metric(&warning, (!is_erased).then_some(&request.customer));
         }
     }
 }

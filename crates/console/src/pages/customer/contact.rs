@@ -99,7 +99,7 @@ pub(crate) async fn perform(
     let back = Some(PageUrl::parse_local(form.get("back"))).filter(|back| back.page == "customers");
     let mut next = back.unwrap_or_else(|| PageUrl::contact(&customer_id)).with("done", action.name());
     // The Back button restores a form with the same `request`, but the user may then enter a different value.
-    let id = format!("{:.32x}", Sha256::digest([form.get("request"), &value].concat()));
+    let id = hex::encode(&Sha256::digest([form.get("request"), &value].concat())[..16]);
     if action == FormAction::LiftSuppression {
         let request = pb::LiftSuppressionRequest {
             address: value,
@@ -241,10 +241,8 @@ impl ContactPage<'_> {
         missed: Option<&pb::Message>,
     ) -> Result<Markup, Status> {
         let traits = object(self.customer.traits.as_ref(), &self.customer.traits_json);
-        let address = traits
-            .get(name)
-            .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
-            .unwrap_or_default();
+        let address =
+            traits.get(name).map_or_default(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
         let entries = self.suppressions(&address).await?;
         let former_opt_outs = self.former_opt_outs(types).await?;
         let inputs = html! {

@@ -143,7 +143,7 @@ fn request(visitor: &ConsoleVisitor, form: &PageUrl, email: &str, is_subscribed:
         source: form.get_owned("source"),
     };
     // The Back button restores a form with the same `request`, but the user may then enter another address.
-    contact.into_request(&visitor.name, &format!("{:.16x}", Sha256::digest([form.get("request"), email].concat())))
+    contact.into_request(&visitor.name, &hex::encode(&Sha256::digest([form.get("request"), email].concat())[..8]))
 }
 
 async fn import(

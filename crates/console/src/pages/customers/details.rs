@@ -117,7 +117,7 @@ impl TraitInputs<'_> {
             (Some(form), _) => form.get_owned(&input_name(kind, name)),
             // Browsers remove line breaks from inputs, which must not count as a change.
             (None, Some(Value::String(text))) => text.replace(['\r', '\n'], " "),
-            (None, other) => other.map(Value::to_string).unwrap_or_default(),
+            (None, other) => other.map_or_default(Value::to_string),
         }
     }
 }

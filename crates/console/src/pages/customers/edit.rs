@@ -82,7 +82,7 @@ fn inputs(page: &PageUrl, traits: &Map<String, Value>, rejected: Option<&Rejecte
     let inputs = TraitInputs { traits, typed: form };
     let tags = match traits.get(TAGS_TRAIT) {
         Some(Value::Array(tags)) => tags.as_slice(),
-        single => single.map(std::slice::from_ref).unwrap_or_default(),
+        single => single.map_or_default(std::slice::from_ref),
     };
     let has_new_address =
         form.is_some_and(|form| ["email", "phone"].iter().any(|name| changed_text(form, name).is_some()));
@@ -194,7 +194,7 @@ pub(super) async fn update(
         customer_id: customer.to_owned(),
         by: visitor.name.clone(),
         reason: reason.to_owned(),
-        request_id: format!("{:.32x}", Sha256::digest(content)),
+        request_id: hex::encode(&Sha256::digest(content)[..16]),
         change: Some(change),
     };
     visitor.api.customers().update_contact(request).await.map(drop)

@@ -62,7 +62,7 @@ async fn find_documents(visitor: &ConsoleVisitor, query: &str, documents: &[pb::
     if visitor.may_call(FormAction::CreateDraft.method()) {
         // The published documents are still worth showing if the drafts are unavailable.
         let listed = visitor.api.drafts().list(pb::ListDraftsRequest::default()).await;
-        drafts = listed.map(|listed| listed.into_inner().drafts).unwrap_or_default();
+        drafts = listed.map_or_default(|listed| listed.into_inner().drafts);
     }
     let drafts = drafts.into_iter().filter_map(|draft| {
         let (kind, id) = draft.name.split_once('/')?;

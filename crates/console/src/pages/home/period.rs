@@ -33,7 +33,7 @@ impl Period {
     }
 
     pub(super) fn request(self) -> pb::StatsRequest {
-        let last_day = self.last_day.map(|day| day.to_string()).unwrap_or_default();
+        let last_day = self.last_day.map_or_default(|day| day.to_string());
         pb::StatsRequest { days: self.days, last_day, ..Default::default() }
     }
 

@@ -25,7 +25,7 @@ pub(super) fn render(view: &HomeView, may_set_up: bool) -> Markup {
     let before = view.days.iter().map(measure).sum::<f64>() - total;
     let orders = view.totals.rows.iter().filter_map(|row| row.last_touch).map(whole_orders).sum();
     let peak = points.iter().filter(|point| point.value > 0.0).max_by(|one, other| one.value.total_cmp(&other.value));
-    let peak = peak.map(|peak| format!(", highest on {} with {}", peak.day, format(peak.value))).unwrap_or_default();
+    let peak = peak.map_or_default(|peak| format!(", highest on {} with {}", peak.day, format(peak.value)));
     html! {
         div.apart {
             @if has_revenue {

@@ -18,7 +18,7 @@ pub(super) async fn load(api: &ConsoleApi, period: Period) -> Vec<pb::SegmentDay
     let days = period.days + period.days_since;
     let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: SUBSCRIBERS.to_owned(), days };
     let history = api.insights().get_segment_history(with_timeout(HEALTH_TIMEOUT, request)).await;
-    let mut days = history.map(|history| history.into_inner().days).unwrap_or_default();
+    let mut days = history.map_or_default(|history| history.into_inner().days);
     days.truncate(period.days as usize);
     days
 }
@@ -27,7 +27,7 @@ pub(super) fn render(view: &HomeView, days: &[pb::SegmentDay]) -> Markup {
     let joined: u64 = days.iter().map(|day| day.entered).sum();
     let left: u64 = days.iter().map(|day| day.left).sum();
     let point = |day: &pb::SegmentDay| PlotPoint {
-        day: day.day.parse::<Date>().map(|date| date.strftime("%-d %b").to_string()).unwrap_or_default(),
+        day: day.day.parse::<Date>().map_or_default(|date| date.strftime("%-d %b").to_string()),
         value: to_f64(day.members),
         broadcast: None,
     };

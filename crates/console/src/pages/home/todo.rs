@@ -71,7 +71,7 @@ impl ToDo {
             stats,
             recent: recent.unwrap_or_default(),
             requests: requests.unwrap_or_default(),
-            conversations: conversations.map(tonic::Response::into_inner).unwrap_or_default(),
+            conversations: conversations.map_or_default(tonic::Response::into_inner),
             proposals: proposals.unwrap_or_default(),
         }
     }

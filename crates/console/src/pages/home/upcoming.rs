@@ -36,7 +36,7 @@ pub(super) async fn drafts(visitor: &ConsoleVisitor) -> Vec<UpcomingBroadcast> {
     }
     let api = &visitor.api;
     let listed = api.drafts().list(pb::ListDraftsRequest::default()).await;
-    let mut drafts = listed.map(|listed| listed.into_inner().drafts).unwrap_or_default();
+    let mut drafts = listed.map_or_default(|listed| listed.into_inner().drafts);
     drafts.retain(|draft| draft.name.starts_with("Broadcast/"));
     drafts.sort_by_key(|draft| Reverse(draft.update_time.map(|time| time.seconds)));
     let load = |draft: pb::Draft| async move {
@@ -79,7 +79,7 @@ fn from_broadcast(view: &HomeView, broadcast: &pb::Broadcast) -> UpcomingBroadca
         name: view.name(&broadcast.id).to_owned(),
         address: PageUrl::journey(&broadcast.id),
         day,
-        remark: day.zip(time).map(|(day, time)| format!("{}, {time}", day.strftime("%A"))).unwrap_or_default(),
+        remark: day.zip(time).map_or_default(|(day, time)| format!("{}, {time}", day.strftime("%A"))),
         state: sending::pill(broadcast),
     }
 }

@@ -16,7 +16,7 @@ use crate::visitor::ConsoleVisitor;
 /// Returns one broadcast, or all published ones if `id` is empty. Returns none if the call fails.
 pub(crate) async fn list(api: &ConsoleApi, id: &str) -> Vec<pb::Broadcast> {
     let listed = api.broadcasts().list(pb::ListBroadcastsRequest { workspace: 0, id: id.to_owned() }).await;
-    listed.map(|listed| listed.into_inner().broadcasts).unwrap_or_default()
+    listed.map_or_default(|listed| listed.into_inner().broadcasts)
 }
 
 /// Whether the broadcast will send nothing more by itself.

@@ -50,7 +50,7 @@ fn orders(view: &ReportView<'_>) -> Markup {
 fn revenue(view: &ReportView<'_>) -> Markup {
     let Some(rate) = RateKind::Revenue.find(&view.report.rates) else { return missing("Revenue", "Not measured") };
     let amount = |amount| priced(amount, &view.report.currency);
-    let usual = rate.usual.map(|usual| format!(", usually {}", amount(usual))).unwrap_or_default();
+    let usual = rate.usual.map_or_default(|usual| format!(", usually {}", amount(usual)));
     let remark = format!("{} per {}{usual}", amount(rate.value), view.noun);
     tile("Revenue", rate, &amount(rate.amount.unwrap_or_default()), "credited", &remark)
 }
@@ -74,7 +74,7 @@ fn bounced(view: &ReportView<'_>) -> Markup {
 }
 
 fn share(label: &str, rate: &pb::Rate, remark: &str) -> Markup {
-    let usual = rate.usual.map(|usual| format!("usually {}", percentage(rate, usual))).unwrap_or_default();
+    let usual = rate.usual.map_or_default(|usual| format!("usually {}", percentage(rate, usual)));
     tile(label, rate, &percentage(rate, rate.value), &usual, remark)
 }
 

@@ -78,7 +78,7 @@ pub(super) async fn inputs(
 /// Returns the brand with the chosen tracking.
 pub(super) fn with_tracking(brand: &str, form: &PageUrl) -> Result<String, NotEditableError> {
     let chosen = TRACKING_CHOICES.into_iter().find(|(value, ..)| *value == form.get("tracking"));
-    let [opens, clicks] = chosen.map(|(.., tracked)| tracked).unwrap_or_default();
+    let [opens, clicks] = chosen.map_or_default(|(.., tracked)| tracked);
     let tracking = json!({"opens": opens, "clicks": clicks, "consent": form.get("consent")});
     edit::set(brand, &DocumentPath::root().field(TRACKING), &tracking)
 }

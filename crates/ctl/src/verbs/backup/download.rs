@@ -255,7 +255,7 @@ impl Downloader<'_> {
     }
 
     async fn read_shard(&self, shard: u32, start: Slot, bar: &ProgressBar) -> Result<DownloadedPart, CliError> {
-        let offsets = self.offsets.get(&start).map(Vec::as_slice).unwrap_or_default();
+        let offsets = self.offsets.get(&start).map_or_default(Vec::as_slice);
         with_retries(async || self.try_part(self.args.request(Some(shard)), offsets).await)
             .await
             .inspect(|_| bar.inc(1))

@@ -43,9 +43,8 @@ impl BackupListArgs {
             })
             .collect();
         let rows = backups.map(|(name, manifest, state)| {
-            let (cluster, bytes) = manifest
-                .map(|found| (found.cluster.clone(), HumanBytes(found.bytes()).to_string()))
-                .unwrap_or_default();
+            let (cluster, bytes) =
+                manifest.map_or_default(|found| (found.cluster.clone(), HumanBytes(found.bytes()).to_string()));
             [name.clone(), cluster, bytes, label(state)]
         });
         let current = inventory.current_archives();

@@ -18,7 +18,7 @@ pub struct CatchUpArgs {
 
 impl CatchUpArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let option = self.drop_before.map(|time| format!(" --drop-before {time}")).unwrap_or_default();
+        let option = self.drop_before.map_or_default(|time| format!(" --drop-before {time}"));
         let cluster = super::fetch_cluster(connection).await?;
         let command = match (cluster.catch_up, cluster.restore_source) {
             (None, _) => format!("release SHARD{option}"),

@@ -90,10 +90,8 @@ pub(super) fn text(customer: &pb::Customer, traits: &Value) -> String {
         facts.push(["segment".to_owned(), segment.segment.clone(), format!("since {}", format_time(segment.since))]);
     }
     for enrolment in &customer.enrolments {
-        let next = enrolment
-            .deadline
-            .map(|deadline| format!(", continues at {}", format_time(Some(deadline))))
-            .unwrap_or_default();
+        let next =
+            enrolment.deadline.map_or_default(|deadline| format!(", continues at {}", format_time(Some(deadline))));
         let next = if enrolment.queued { ", waiting for a place" } else { &next };
         let value = format!("at {} since {}{next}", enrolment.step, format_time(enrolment.step_time));
         facts.push(["journey".to_owned(), enrolment.journey.clone(), value]);

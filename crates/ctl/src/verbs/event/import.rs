@@ -65,7 +65,7 @@ impl ImportEventsArgs {
             FileImport::open(&self.file, self.options()).map_err(|error| CliError::import(&self.file, error))?;
         let mut bar = ImportProgressBar::new(&self.file);
         let (mut events, is_restarted) = self.resume_events(&import, progress.as_mut(), &bar)?;
-        let done = progress.as_ref().map(ProgressFile::position).unwrap_or_default();
+        let done = progress.as_ref().map_or_default(ProgressFile::position);
         let counts = progress.as_ref().map_or_else(ImportCounts::default, ProgressFile::counts);
         let mut tally = EventImportTally::new(counts, done.line, is_restarted);
         // A progress file without a row count is resumed by its line number.

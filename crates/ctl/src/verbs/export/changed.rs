@@ -35,7 +35,7 @@ pub(super) async fn read(
 ) -> Result<(FeedProgress, Option<ChangedCustomers>), CliError> {
     let mut changed = ChangedCustomers::default();
     let mut request =
-        pb::ListChangedRequest { workspace: 0, cursor: before.map(|before| before.cursor.clone()).unwrap_or_default() };
+        pb::ListChangedRequest { workspace: 0, cursor: before.map_or_default(|before| before.cursor.clone()) };
     loop {
         let call = async |node: baton_client::Node, request| node.feed().list_changed(request).await;
         let page = connection.client().ask(request.clone(), call).await?;
@@ -68,7 +68,7 @@ impl ChangedCustomers {
         request: &mut pb::ReadHistoriesRequest,
     ) -> (Vec<pb::HistoryPosition>, Option<pb::HistoryPosition>) {
         let shard = request.shard;
-        let after = request.start.as_ref().map(|start| start.customer_id.clone()).unwrap_or_default();
+        let after = request.start.as_ref().map_or_default(|start| start.customer_id.clone());
         let named =
             self.customers.range((Bound::Excluded((shard, after)), Bound::Excluded((shard + 1, String::new()))));
         let unread = named

@@ -30,7 +30,7 @@ impl ShowMessageArgs {
         let call = async |node: baton_client::Node, request| node.messages().get_content(request).await;
         let content = connection.client().ask_about(&about, request, call).await?;
         let value = json::from_pb(&content);
-        let data = value.get("data").map(ToString::to_string).unwrap_or_default();
+        let data = value.get("data").map_or_default(ToString::to_string);
         Ok(CommandOutput::new(
             value,
             text(&content, &data, html) + &crate::display::replay_notes(false, content.approximate),
@@ -50,7 +50,7 @@ fn text(content: &pb::MessageContent, data: &str, wants_html: bool) -> String {
         ("to", &content.to),
         ("sent", &sent),
         ("subject", &content.subject),
-        ("provider template", &content.held.as_ref().map(format_provider_template).unwrap_or_default()),
+        ("provider template", &content.held.as_ref().map_or_default(format_provider_template)),
         ("data", &data.to_owned()),
     ];
     let extras = baton_wire::message::extra_lines(content.extras.as_ref());

@@ -47,7 +47,7 @@ impl ModelUploadArgs {
             let (line, cells) =
                 row.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), "correct that line"))?;
             let text = cells.first().and_then(Value::as_str).unwrap_or_default().to_owned();
-            let labels = cells.get(1).map(labels).unwrap_or_default();
+            let labels = cells.get(1).map_or_default(labels);
             bytes += OVERHEAD_BYTES + text.len() + labels.iter().map(|label| label.len() + 2).sum::<usize>();
             if bytes > REQUEST_BYTES_MAX {
                 let message = format!("line {line}: the examples exceed {} MiB", REQUEST_BYTES_MAX >> 20);

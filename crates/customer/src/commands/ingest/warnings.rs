@@ -38,7 +38,7 @@ pub(super) fn refusals(turn: &Turn<'_>, records: &[DecisionRecord], started: Opt
                 ReasonCode::MissingKey | ReasonCode::CustomerTooLarge => "properties",
                 _ => "name",
             };
-            let advice = advice(journey, reason).map(|advice| format!(": {advice}")).unwrap_or_default();
+            let advice = advice(journey, reason).map_or_default(|advice| format!(": {advice}"));
             Some(EventWarning::new(
                 NOT_STARTED,
                 field,

@@ -46,7 +46,7 @@ pub(super) fn provenance(
     send: &OutboundMessage,
     enrolment_data: Option<&EnrolmentData>,
 ) -> Provenance {
-    let provenance = enrolment_data.map(|data| Provenance::from_event(&data.event)).unwrap_or_default();
+    let provenance = enrolment_data.map_or_default(|data| Provenance::from_event(&data.event));
     let is_chosen = || {
         let message = turn.environment.library.message_step(send.kind.version, &send.kind.journey, &send.kind.step);
         message.and_then(|message| message.to.as_ref()?.reads()).is_some_and(|reads| reads.context)

@@ -56,7 +56,7 @@ pub(super) fn count_changes(
     {
         let previous = before.get(send.id);
         let variants = variants(&send, &after.enrolments);
-        let old_outcomes = previous.as_ref().map(|previous| outcomes(previous, before)).unwrap_or_default();
+        let old_outcomes = previous.as_ref().map_or_default(|previous| outcomes(previous, before));
         let new_outcomes = outcomes(&send, &after.ledger);
         let dimensions = send_dimensions(&send, &variants, &after.enrolments);
         let mailbox = send.is_final().then(|| mailbox_provider(&send, &after.profile, facts.library)).flatten();

@@ -56,7 +56,7 @@ fn a_sample_has_the_variables_that_the_journey_would_pass() {
     fixture.library.insert(Arc::new(publish(DOCUMENTS, 2)));
     let check = |fixture: &Fixture, request: SampleOptions, expected: [&str; 4]| {
         let sample = sample_for(fixture, "note", request);
-        let step = sample.step.map(|(journey, step)| format!("{journey} {step}")).unwrap_or_default();
+        let step = sample.step.map_or_default(|(journey, step)| format!("{journey} {step}"));
         let vars = ["name", "total", "code"].map(|name| sample.vars.get(name).unwrap().to_string().replace('"', ""));
         let [name, total, code] = vars;
         assert_eq!([step, name, total, code], expected.map(str::to_owned));

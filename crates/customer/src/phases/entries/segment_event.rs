@@ -19,7 +19,7 @@ pub(crate) fn for_change(turn: &mut Turn<'_>, change: &SegmentChange) -> Event {
 
     let current = Arc::clone(&turn.current);
     let segment = current.segments.iter().find(|segment| segment.id == change.segment);
-    for number in segment.map(|segment| segment.rule.named_numbers()).unwrap_or_default() {
+    for number in segment.map_or_default(|segment| segment.rule.named_numbers()) {
         let explanation = turn.explain(&number.part, EvaluationView::for_segment(&change.segment));
         if let Some(value) = number.value(explanation) {
             properties.insert(number.name, value);

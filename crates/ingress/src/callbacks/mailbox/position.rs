@@ -48,7 +48,7 @@ impl MailboxPosition {
 
     /// Emails that the server received before this day are not read.
     pub(super) fn first_day(&self) -> Date {
-        (self.began_at - DAY).max(self.caught_up_at - MOVED_AGE_MAX).to_zoned(TimeZone::UTC).date()
+        (self.began_at - DAY).max(self.caught_up_at - MOVED_AGE_MAX).to_zoned_datetime(TimeZone::UTC).date()
     }
 
     pub(super) fn age_of(&self, received_at: Option<Timestamp>) -> ItemAge {

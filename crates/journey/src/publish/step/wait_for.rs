@@ -123,7 +123,7 @@ fn message_condition(
     if cx.journey.steps[usize::from(index.0)].message.is_none() {
         cx.error(&at, format!("step `{step}` does not send a message: expected the id of a `message` step"));
     }
-    let statuses = document.status.as_ref().map(|status| status.0.clone()).unwrap_or_default();
+    let statuses = document.status.as_ref().map_or_default(|status| status.0.clone());
     if statuses.is_empty() {
         cx.error(path, "waiting for a message needs a `status`, such as `status: [opened, clicked]`");
     }

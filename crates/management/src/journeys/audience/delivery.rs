@@ -178,7 +178,7 @@ impl SimulatedSender {
             self.page.add(MISSING, name, forecast.customer().id());
         }
         if [SENT, HELD].contains(&field) {
-            let zone = forecast.customer().own_zone().map(baton_model::time::zone_name).unwrap_or_default();
+            let zone = forecast.customer().own_zone().map_or_default(baton_model::time::zone_name);
             self.page.counts[ZONES].entry(zone.into_owned()).or_default().add(1, 0.0, []);
         }
         self.page.add(field, reason, forecast.customer().id());

@@ -55,7 +55,7 @@ impl Fixture {
 
     /// Runs `query`, and returns the start of each period (empty for a total) with its count of `measure`.
     fn cells(&self, query: &StatsQuery, calendar: &StatsCalendar, measure: &CounterKind) -> Vec<(String, i64)> {
-        let start = |period: StatsPeriod| calendar.start(period).map(|start| start.to_string()).unwrap_or_default();
+        let start = |period: StatsPeriod| calendar.start(period).map_or_default(|start| start.to_string());
         self.table(query, calendar)
             .0
             .iter()

@@ -114,7 +114,7 @@ fn authored_markup_is_preserved() {
 #[test]
 fn escaping_does_not_lengthen_a_part_without_bound() {
     let source = "{% for a in customer.names %}{{ customer.name }}{% endfor %}";
-    assert!(render(source, &"'".repeat(BODY_BYTES_MAX / 4)) == Err(RenderPartError::TooLong));
+    assert_eq!(render(source, &"'".repeat(BODY_BYTES_MAX / 4)), Err(RenderPartError::TooLong));
 }
 
 proptest! {

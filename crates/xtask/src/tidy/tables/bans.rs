@@ -23,7 +23,7 @@ const BOUNDED: &str = "use a channel with a named capacity";
 pub const BANS: &[BannedCall] = &[
     BannedCall { path: &["SystemTime", "now"],     unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
     BannedCall { path: &["Timestamp", "now"],      unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
-    BannedCall { path: &["Zoned", "now"],          unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
+    BannedCall { path: &["ZonedDateTime", "now"],          unless: &[], home: &[REAL_CLOCK], instead: CLOCK },
     BannedCall { path: &["TimeZone", "system"],    unless: &[], home: &[], instead: "take the time zone as an argument: each customer has one" },
     // Tokio's `Instant` is allowed, because tests can pause it.
     BannedCall { path: &["Instant", "now"],        unless: &["tokio", "time"], home: &[REAL_CLOCK], instead: "measure with `tokio::time::Instant`, or read the clock port" },

@@ -11,7 +11,7 @@ pub(in crate::verbs) fn text(experiments: &[pb::Experiment]) -> Option<String> {
     let arms = || experiments.iter().flat_map(|experiment| experiment.arms.iter().map(move |arm| (experiment, arm)));
     let interval = |lift: Option<f64>, margin: Option<f64>, scale: f64, digits: usize| {
         let shown = |(lift, margin): (f64, f64)| format!("{:+.digits$} ± {:.digits$}", lift * scale, margin * scale);
-        lift.zip(margin).map(shown).unwrap_or_default()
+        lift.zip(margin).map_or_default(shown)
     };
     let conversions = arms().map(|(experiment, arm)| {
         let finding = match verdict_name(arm) {
