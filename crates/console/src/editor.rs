@@ -43,7 +43,7 @@ mod variants;
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use self::codec::FieldCodec;
 use self::commands::EditorCommand;
@@ -78,7 +78,7 @@ pub(crate) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 }
 
 /// The editor with a notice at its top.
-async fn page(PageContext { visitor, page }: PageContext<'_>, notice: &Markup) -> Result<ConsolePage, ConsoleError> {
+async fn page(PageContext { visitor, page }: PageContext<'_>, notice: &Html) -> Result<ConsolePage, ConsoleError> {
     let editor = Editor::open(visitor, page).await?;
     let content = Box::pin(editor.content(&visitor.api)).await?;
     let pools = names::pools(&visitor.api).await;
@@ -171,7 +171,7 @@ impl Editor {
     }
 
     /// Renders a notice that names the other documents that use a template, if there are any.
-    fn shared_template_notice(&self, template: &str) -> Option<Markup> {
+    fn shared_template_notice(&self, template: &str) -> Option<Html> {
         let users = self.users.get(template).filter(|users| !users.is_empty())?;
         Some(html! { p.note.wait { "Changing this template changes " bdi { (users.join(", ")) } "." } })
     }
@@ -186,7 +186,7 @@ impl Editor {
         page.with("doc", if file == self.draft.main { "" } else { file }).with("tab", tab)
     }
 
-    async fn content(&self, api: &ConsoleApi) -> Result<Markup, ConsoleError> {
+    async fn content(&self, api: &ConsoleApi) -> Result<Html, ConsoleError> {
         Ok(match (self.page.get("tab"), split_name(self.document()).0, self.form(self.document())) {
             ("review", ..) => review::show(api, self).await,
             ("yaml", ..) | (.., None) => self.yaml(),
@@ -201,7 +201,7 @@ impl Editor {
         })
     }
 
-    fn yaml(&self) -> Markup {
+    fn yaml(&self) -> Html {
         html! {
             input type="hidden" name="view.tab" value="yaml";
             @for file in self.draft.files.iter().filter(|file| file.name == self.document() || !self.draft.is_unmodified(file)) {
@@ -218,7 +218,7 @@ impl Editor {
         }
     }
 
-    fn tabs(&self) -> Markup {
+    fn tabs(&self) -> Html {
         let file = self.document();
         let (kind, id) = split_name(self.document());
         let is_published = self.draft.published(file).is_some();
@@ -247,7 +247,7 @@ impl Editor {
         frame::tabs(tabs)
     }
 
-    fn actions(&self) -> Markup {
+    fn actions(&self) -> Html {
         let review = if self.draft.is_broadcast() { "Review and send" } else { "Review and publish" };
         html! {
             // This is the form's first button, so it is the one that Enter presses.

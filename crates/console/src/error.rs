@@ -2,7 +2,7 @@
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 use crate::components::text::prose;
@@ -35,11 +35,11 @@ impl ConsoleError {
         self.status
     }
 
-    pub(crate) fn message_html(&self) -> Markup {
+    pub(crate) fn message_html(&self) -> Html {
         prose(&self.message)
     }
 
-    pub(crate) fn alert(&self) -> Markup {
+    pub(crate) fn alert(&self) -> Html {
         html! { p.note.bad role="alert" { (self.message_html()) } }
     }
 

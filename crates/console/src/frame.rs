@@ -4,9 +4,9 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{self, IntoResponse, Response};
 use baton_model::access::{Principal, Role};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest, Sha256};
 
 use crate::actions::FormAction;
@@ -82,7 +82,7 @@ pub(crate) fn page(
     document(status, &page.title, &body)
 }
 
-pub(crate) fn heading(page: &ConsolePage) -> Markup {
+pub(crate) fn heading(page: &ConsolePage) -> Html {
     let is_first_page = page.section.label() == Some(page.title.as_str());
     let sections = if is_first_page { page.section.tabs() } else { Vec::new() };
     html! { header #heading data-region {
@@ -98,11 +98,11 @@ pub(crate) fn heading(page: &ConsolePage) -> Markup {
 }
 
 /// Renders tabs from `(label, URL, is_current)`.
-pub(crate) fn tabs<'t>(tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Markup {
+pub(crate) fn tabs<'t>(tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Html {
     labelled_tabs("Views", tabs)
 }
 
-fn labelled_tabs<'t>(name: &str, tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Markup {
+fn labelled_tabs<'t>(name: &str, tabs: impl IntoIterator<Item = (&'t str, PageUrl, bool)>) -> Html {
     html! {
         nav.tabs aria-label=(name) {
             @for (label, address, is_current) in tabs {
@@ -113,11 +113,11 @@ fn labelled_tabs<'t>(name: &str, tabs: impl IntoIterator<Item = (&'t str, PageUr
 }
 
 /// Renders a page without the navigation, which needs no login.
-pub(crate) fn standalone_page(status: StatusCode, title: &str, content: &Markup) -> Response {
+pub(crate) fn standalone_page(status: StatusCode, title: &str, content: &Html) -> Response {
     document(status, title, &html! { body.alone { main.sheet { p.brand { "Baton" } h1 { (title) } (content) } } })
 }
 
-fn current_user(visitor: &ConsoleVisitor) -> Markup {
+fn current_user(visitor: &ConsoleVisitor) -> Html {
     html! {
         div.who {
             @if let Principal::Key(key) = &visitor.principal {
@@ -133,7 +133,7 @@ fn current_user(visitor: &ConsoleVisitor) -> Markup {
     }
 }
 
-fn document(status: StatusCode, title: &str, body: &Markup) -> Response {
+fn document(status: StatusCode, title: &str, body: &Html) -> Response {
     let document = html! {
         (DOCTYPE)
         html lang="en" {
@@ -148,7 +148,7 @@ fn document(status: StatusCode, title: &str, body: &Markup) -> Response {
             (body)
         }
     };
-    (status, Html(without_direction_controls(document.into_string()))).into_response()
+    (status, response::Html(without_direction_controls(document.into_string()))).into_response()
 }
 
 fn asset(name: &str) -> PageUrl {

@@ -7,7 +7,7 @@ use baton_model::access::{AccessError, KEY_PREFIX};
 use baton_model::printable::one_line;
 use baton_ports::gatekeeper::FAILURE_DELAY;
 use jiff::SignedDuration;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::ConsoleBackend;
 use crate::components::text::prose;
@@ -106,7 +106,7 @@ pub(crate) fn refusal_error(refusal: &AccessError) -> ConsoleError {
     )
 }
 
-pub(crate) fn form(node: &dyn ConsoleBackend, back: &PageUrl) -> Markup {
+pub(crate) fn form(node: &dyn ConsoleBackend, back: &PageUrl) -> Html {
     html! {
         @if node.single_sign_on().is_some() {
             a.button.primary href=(PageUrl::new("sso").with("back", &back.to_string())) { "Log in with single sign-on" }

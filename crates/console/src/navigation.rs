@@ -1,6 +1,6 @@
 //! The sections of the console, and the menu that leads to them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::components::text::number;
 use crate::page_url::PageUrl;
@@ -161,7 +161,7 @@ impl NavSection {
     }
 }
 
-pub(crate) fn links(current: NavSection, waiting: &[(NavSection, u64)]) -> Markup {
+pub(crate) fn links(current: NavSection, waiting: &[(NavSection, u64)]) -> Html {
     let current = current.entry().map(|entry| entry.label);
     html! { @for group in MENU { ul { @for MenuEntry { label, icon, sections } in group { li {
         a href=(sections[0].address()) aria-current=[(current == Some(*label)).then_some("page")] {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use baton_model::conversation::AGENT_REPLY_ID;
-use maud::{Escaper, Render};
+use maud::{Output, ToHtml};
 
 /// The prefix of all console paths.
 pub(crate) const ROOT: &str = "/console/";
@@ -105,10 +105,9 @@ impl fmt::Display for PageUrl {
     }
 }
 
-impl Render for PageUrl {
-    fn render_to(&self, buffer: &mut String) {
-        // Writing to a string cannot fail.
-        let _ = fmt::Write::write_str(&mut Escaper::new(buffer), &self.to_string());
+impl ToHtml for PageUrl {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(maud::display(self));
     }
 }
 

@@ -35,7 +35,7 @@ mod versions;
 use axum::http::StatusCode;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::components::forms::PageContext;
 use crate::editor;
@@ -55,17 +55,17 @@ pub(crate) enum PageResponse {
 pub(crate) struct ConsolePage {
     pub(crate) section: NavSection,
     pub(crate) title: String,
-    pub(crate) subtitle: Markup,
+    pub(crate) subtitle: Html,
     /// The buttons beside the title.
-    pub(crate) actions: Markup,
-    pub(crate) tabs: Markup,
-    pub(crate) body: Markup,
+    pub(crate) actions: Html,
+    pub(crate) tabs: Html,
+    pub(crate) body: Html,
     /// Whether the page's `data-region` elements get live updates.
     pub(crate) is_live: bool,
 }
 
 impl ConsolePage {
-    pub(crate) fn new(section: NavSection, title: &str, body: Markup) -> Self {
+    pub(crate) fn new(section: NavSection, title: &str, body: Html) -> Self {
         Self {
             section,
             title: title.to_owned(),

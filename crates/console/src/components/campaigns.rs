@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::{RateKind, open_rate};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::clock::TimeFormatter;
 use super::earnings::priced;
@@ -14,7 +14,7 @@ use crate::api::display_name;
 pub(crate) const RESULT_COLUMNS: [&str; 5] = ["Sent", "Opened", "Clicked", "Orders", "Revenue"];
 
 /// Renders the table cells with a campaign's results. A rate that is not measured is never shown as zero.
-pub(crate) fn result_cells(sent: u64, rates: &[pb::Rate], currency: &str) -> Markup {
+pub(crate) fn result_cells(sent: u64, rates: &[pb::Rate], currency: &str) -> Html {
     let revenue = RateKind::Revenue.find(rates);
     html! {
         td.num { (number(sent)) }

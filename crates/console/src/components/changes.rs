@@ -1,7 +1,7 @@
 //! Renders entries of the cluster's audit log.
 
 use baton_wire::pb::admin::v1 as admin;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::clock::TimeFormatter;
 use super::text::prose;
@@ -14,7 +14,7 @@ pub(crate) const AUDIT_METHOD: &str = "/baton.admin.v1.ClusterService/GetAuditLo
 const NAMED_MAX: usize = 3;
 
 /// Renders who did what, and when. Without `is_detailed`, only some of the changes are named.
-pub(crate) fn entry(entry: &admin::AuditEntry, is_detailed: bool) -> Markup {
+pub(crate) fn entry(entry: &admin::AuditEntry, is_detailed: bool) -> Html {
     let shown = if is_detailed { entry.changes.len() } else { NAMED_MAX };
     html! { li.item {
         p.apart { span { bdi { (entry.by) } " " code { bdi { (entry.action) } } } span.soft { (TimeFormatter::UTC.full(entry.at)) } }

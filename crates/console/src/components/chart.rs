@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_wire::pb::v1 as pb;
 use jiff::{ToSpan, ZonedDateTime};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::clock::TimeFormatter;
 use super::text::{number, to_f64};
@@ -44,7 +44,7 @@ impl TimeAxis {
         what: &str,
         rows: impl IntoIterator<Item = &'r pb::Figures>,
         field: impl Fn(&pb::Figures) -> u64,
-    ) -> Markup {
+    ) -> Html {
         let mut sums = BTreeMap::<_, u64>::new();
         for row in rows {
             *sums.entry(row.start_time.unwrap_or_default().seconds).or_default() += field(row);
@@ -60,7 +60,7 @@ impl TimeAxis {
     }
 
     /// Renders the bars with a caption, and the labels of the first and last period.
-    pub(crate) fn chart(&self, what: &str, rows: &[pb::Figures], field: impl Fn(&pb::Figures) -> u64) -> Markup {
+    pub(crate) fn chart(&self, what: &str, rows: &[pb::Figures], field: impl Fn(&pb::Figures) -> u64) -> Html {
         html! { div.chart {
             p.apart { span { (what) } span.num { (number(rows.iter().map(&field).sum())) } }
             (self.bars(what, rows, field))
@@ -70,7 +70,7 @@ impl TimeAxis {
 }
 
 /// A bar for each name and count.
-pub(crate) fn columns(label: &str, bars: &[(&String, u64)]) -> Markup {
+pub(crate) fn columns(label: &str, bars: &[(&String, u64)]) -> Html {
     let scale = HEIGHT / to_f64(bars.iter().map(|(_, count)| *count).max().unwrap_or(0).max(1));
     html! {
         svg.bars viewBox={ "0 0 " (bars.len().max(1) * PITCH) " " (HEIGHT) } preserveAspectRatio="none" role="img" aria-label=(label) {

@@ -3,7 +3,7 @@
 use baton_model::span::CalendarSpan;
 use baton_wire::explain;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text::{branch_label, prose, spaced};
 
@@ -23,7 +23,7 @@ const LABELS: [(&str, &str, &str); 11] = [
     ("max_defer", "within the deferral limit", "deferred for too long"),
 ];
 
-pub(crate) fn list(checks: &[pb::Check]) -> Markup {
+pub(crate) fn list(checks: &[pb::Check]) -> Html {
     html! {
         @if !checks.is_empty() {
             ul.checks { @for check in checks.iter().filter(|check| !name(check).is_empty()) {
@@ -38,7 +38,7 @@ pub(crate) fn list(checks: &[pb::Check]) -> Markup {
 }
 
 /// Renders the first failed check in one line.
-pub(crate) fn refusal(checks: &[pb::Check]) -> Option<Markup> {
+pub(crate) fn refusal(checks: &[pb::Check]) -> Option<Html> {
     checks.iter().find(|check| !check.passed).map(|check| html! { (name(check)) ": " (observed_values(check)) })
 }
 
@@ -51,7 +51,7 @@ fn name(check: &pb::Check) -> String {
     }
 }
 
-fn observed_values(check: &pb::Check) -> Markup {
+fn observed_values(check: &pb::Check) -> Html {
     let detail = check.detail.parse::<CalendarSpan>().map_or_else(|_| check.detail.clone(), |span| span.in_words());
     let rules: Vec<String> = check.explain.iter().flat_map(explain::deciding).map(explain::words).collect();
     html! {

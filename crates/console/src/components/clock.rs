@@ -5,7 +5,7 @@ use baton_wire::pb::google;
 use baton_wire::pb::v1 as pb;
 use jiff::ZonedDateTime;
 use jiff::tz::TimeZone;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 type OptionalTime = Option<google::Timestamp>;
 
@@ -33,17 +33,17 @@ impl TimeFormatter {
     }
 
     /// `20 Mar 1997`
-    pub(crate) fn date(&self, at: OptionalTime) -> Markup {
+    pub(crate) fn date(&self, at: OptionalTime) -> Html {
         self.time_element(at, "%-d %b %Y")
     }
 
     /// `09:30`
-    pub(crate) fn hour(&self, at: OptionalTime) -> Markup {
+    pub(crate) fn hour(&self, at: OptionalTime) -> Html {
         self.time_element(at, "%H:%M")
     }
 
     /// `20 Mar 1997, 09:30`
-    pub(crate) fn full(&self, at: OptionalTime) -> Markup {
+    pub(crate) fn full(&self, at: OptionalTime) -> Html {
         self.time_element(at, if self.shows_zone { "%-d %b %Y, %H:%M %Z" } else { "%-d %b %Y, %H:%M" })
     }
 
@@ -52,7 +52,7 @@ impl TimeFormatter {
         self.zoned(at).map_or_default(|at| at.strftime("%a %-d %b %Y, %H:%M").to_string())
     }
 
-    fn time_element(&self, at: OptionalTime, format: &str) -> Markup {
+    fn time_element(&self, at: OptionalTime, format: &str) -> Html {
         let Some(at) = self.zoned(at) else { return html! {} };
         let exact = format!("{:.0}", at.timestamp());
         html! { time datetime=(exact) title=(exact) { (at.strftime(format).to_string()) } }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use similar::{DiffTag, TextDiff};
 
 /// Lines that are shown before and after a change.
@@ -12,7 +12,7 @@ const CONTEXT: usize = 3;
 const DIFF_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Renders the differences between two texts in two columns.
-pub(crate) fn side_by_side(old_heading: &str, old: &str, new_heading: &str, new: &str) -> Markup {
+pub(crate) fn side_by_side(old_heading: &str, old: &str, new_heading: &str, new: &str) -> Html {
     let [old_lines, new_lines] = [old, new].map(|text| text.lines().collect::<Vec<_>>());
     let groups = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_slices(&old_lines, &new_lines).grouped_ops(CONTEXT);
     html! {

@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::summary::insight_notes;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::scan::table_with_numbers;
 use super::text::{decimal, number};
@@ -40,7 +40,7 @@ pub(crate) fn cost(journey: &pb::JourneyInsight) -> f64 {
 }
 
 /// A row for each journey, with bars on a common scale.
-pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Definition]) -> Markup {
+pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Definition]) -> Html {
     let credited = |journey: &pb::JourneyInsight| journey.credited.unwrap_or_default();
     let ends = journeys
         .iter()
@@ -86,7 +86,7 @@ pub(crate) fn by_journey(journeys: &[pb::JourneyInsight], documents: &[pb::Defin
     }
 }
 
-fn finding(journey: &pb::JourneyInsight, documents: &[pb::Definition]) -> Markup {
+fn finding(journey: &pb::JourneyInsight, documents: &[pb::Definition]) -> Html {
     let (tone, words) = match journey.finding.as_str() {
         "no_holdout" if documents.iter().any(|published| published.id == journey.journey) => {
             return html! { a href=(PageUrl::editor("Journey", &journey.journey)) { "Add a hold-out" } };
@@ -108,6 +108,6 @@ fn finding(journey: &pb::JourneyInsight, documents: &[pb::Definition]) -> Markup
 }
 
 /// Renders headline numbers side by side, from `(label, value, remark)`.
-pub(crate) fn tiles(tiles: &[(&str, String, String)]) -> Markup {
+pub(crate) fn tiles(tiles: &[(&str, String, String)]) -> Html {
     html! { dl.sheet.tiles { @for (label, value, remark) in tiles { div { dt { (label) } dd { b { (value) } span.soft { (remark) } } } } } }
 }

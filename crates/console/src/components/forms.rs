@@ -1,7 +1,7 @@
 //! Renders action forms, which are shown only to users who may submit them, and the filters of lists.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::actions::FormAction;
 use crate::error::ConsoleError;
@@ -19,7 +19,7 @@ pub(crate) struct PageContext<'a> {
 impl PageContext<'_> {
     /// Renders the form of an action, if the user may perform it. `hidden_fields` identify the action's target, and
     /// `inputs` must end with the button.
-    pub(crate) fn form(self, action: FormAction, hidden_fields: &[(&str, &str)], inputs: &Markup) -> Markup {
+    pub(crate) fn form(self, action: FormAction, hidden_fields: &[(&str, &str)], inputs: &Html) -> Html {
         let fields =
             hidden_fields.iter().fold(PageUrl::new(action.name()), |form, (name, value)| form.with(name, value));
         let back = self.page.clone().with("done", "").to_string();
@@ -35,7 +35,7 @@ impl PageContext<'_> {
     }
 
     /// Renders a form that is only a button.
-    pub(crate) fn button(self, action: FormAction, hidden_fields: &[(&str, &str)], label: &str) -> Markup {
+    pub(crate) fn button(self, action: FormAction, hidden_fields: &[(&str, &str)], label: &str) -> Html {
         self.form(action, hidden_fields, &html! { button { (label) } })
     }
 
@@ -45,8 +45,8 @@ impl PageContext<'_> {
         action: FormAction,
         hidden_fields: &[(&str, &str)],
         label: &str,
-        more: &Markup,
-    ) -> Markup {
+        more: &Html,
+    ) -> Html {
         self.confirmed(
             action,
             hidden_fields,
@@ -61,8 +61,8 @@ impl PageContext<'_> {
         action: FormAction,
         hidden_fields: &[(&str, &str)],
         label: &str,
-        inputs: &Markup,
-    ) -> Markup {
+        inputs: &Html,
+    ) -> Html {
         let inputs = html! { (inputs) button.primary { (label) } };
         html! {
             @if self.visitor.may_call(action.method()) {
@@ -78,7 +78,7 @@ impl PageContext<'_> {
         hidden_fields: &[(&str, &str)],
         label: &str,
         terms: &str,
-    ) -> Markup {
+    ) -> Html {
         let durations = [(1, "1 hour"), (8, "8 hours"), (24, "1 day"), (168, "1 week"), (720, "30 days")];
         let is_kill_switch = action == FormAction::EnableKillSwitch;
         let more = html! {
@@ -92,7 +92,7 @@ impl PageContext<'_> {
     }
 
     /// Renders `text` if the user may not perform the action, to replace the buttons.
-    pub(crate) fn unless_allowed(self, action: FormAction, text: &str) -> Markup {
+    pub(crate) fn unless_allowed(self, action: FormAction, text: &str) -> Html {
         html! { @if !self.visitor.may_call(action.method()) { p.soft { (text) } } }
     }
 }
@@ -104,7 +104,7 @@ pub(crate) fn filter_select<'a>(
     name: &str,
     label: &str,
     options: impl IntoIterator<Item = (&'a str, &'a str)>,
-) -> Markup {
+) -> Html {
     let chosen = page.get(name);
     let mut options = options.into_iter().collect::<Vec<_>>();
     if !chosen.is_empty() && options.iter().all(|(value, _)| *value != chosen) {
@@ -132,7 +132,7 @@ pub(crate) fn document_options<'d>(documents: &'d [pb::Definition], kind: &str) 
 }
 
 /// Renders a choice among the published documents of a kind. Nothing is preselected, unless there is only one.
-pub(crate) fn document_select(name: &str, documents: &[pb::Definition], kind: &str, chosen: &str) -> Markup {
+pub(crate) fn document_select(name: &str, documents: &[pb::Definition], kind: &str, chosen: &str) -> Html {
     let options = document_options(documents, kind);
     html! { select name=(name) {
         @if options.len() != 1 { option value="" { "Choose…" } }

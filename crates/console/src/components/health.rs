@@ -8,13 +8,13 @@ use baton_wire::kill_switch;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::changes::{self, AUDIT_METHOD};
 use super::clock::TimeFormatter;
 use super::forms::PageContext;
-use super::text::{count_with_noun, prose};
+use super::text::{count_with_noun, is_blank, prose};
 use crate::actions::FormAction;
 use crate::api::with_timeout;
 use crate::page_url::PageUrl;
@@ -70,7 +70,7 @@ impl HealthPanel {
         Ok(Self { cluster, findings, stats, audit, now: now.as_second() })
     }
 
-    pub(crate) fn pill(&self) -> Markup {
+    pub(crate) fn pill(&self) -> Html {
         html! { @if self.findings.is_empty() { span.pill.good { "healthy" } } @else { span.pill.bad { "unhealthy" } } }
     }
 
@@ -87,7 +87,7 @@ impl HealthPanel {
     }
 
     /// Renders one line that says that the cluster is healthy, or names its faults.
-    pub(crate) fn summary(&self) -> Markup {
+    pub(crate) fn summary(&self) -> Html {
         let nodes = &self.cluster.nodes;
         let ready = nodes.iter().filter(|node| node.ready).count();
         let archive = self.cluster.archive.as_ref().filter(|archive| archive.restorable_time.is_some());
@@ -105,7 +105,7 @@ impl HealthPanel {
     }
 
     /// Renders each fault with the changes before it, followed by the [notices](Self::notices).
-    pub(crate) fn alarms(&self, context: PageContext<'_>) -> Markup {
+    pub(crate) fn alarms(&self, context: PageContext<'_>) -> Html {
         html! {
             @for (index, Finding { text, since }) in self.findings.iter().enumerate() {
                 div.note.alarm.bad { p { (prose(text)) } (self.preceding_changes(&format!("alarm{index}"), since.map(|since| since.seconds))) }
@@ -115,7 +115,7 @@ impl HealthPanel {
     }
 
     /// Renders the warnings about delivery, and the kill switches that are on.
-    pub(crate) fn notices(&self, context: PageContext<'_>) -> Markup {
+    pub(crate) fn notices(&self, context: PageContext<'_>) -> Html {
         html! {
             @for warning in health::delivery_warnings(&self.cluster) {
                 div.note.wait { p { (prose(&warning)) } }
@@ -140,7 +140,7 @@ impl HealthPanel {
     }
 
     /// Renders the changes and node starts in the day before `since` (Unix seconds), or before now.
-    fn preceding_changes(&self, id: &str, since: Option<i64>) -> Markup {
+    fn preceding_changes(&self, id: &str, since: Option<i64>) -> Html {
         let since = since.unwrap_or(self.now);
         let earlier_by = |at: i64| u64::try_from(since - at).ok().filter(|seconds| *seconds <= LOOKBACK_SECONDS);
         let entries = self
@@ -163,7 +163,7 @@ impl HealthPanel {
             jiff::Timestamp::from_second(since).map_or_default(|since| since.strftime("%Y-%m-%dT%H:%M").to_string());
         html! { details.before id=(id) {
             summary { "Changes leading up to this" }
-            @if !lines.0.is_empty() { ul.inset { (lines) } }
+            @if !is_blank(&lines) { ul.inset { (lines) } }
             @match &self.audit {
                 Ok(_) => p {
                     a href=(PageUrl::new("audit").with("until", &until)) { "View the audit log up to that time" }

@@ -1,7 +1,7 @@
 //! Shows the status of a message. Its colour (the CSS class called its tone) always comes with a label.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::stats;
 use super::text::{prose, spaced};
@@ -47,14 +47,14 @@ pub(crate) fn name_and_tone(message: &pb::Message) -> (&str, &'static str) {
     reported.or(state).unwrap_or((&message.state, "off"))
 }
 
-pub(crate) fn pill(message: &pb::Message) -> Markup {
+pub(crate) fn pill(message: &pb::Message) -> Html {
     let (word, tone) = name_and_tone(message);
     let meaning = STATES.into_iter().find(|(state, ..)| *state == word).map(|(_, meaning, _)| meaning);
     html! { span class={ "pill " (tone) } title=[meaning] { (label(word)) } }
 }
 
 /// Renders why the message was not sent, or not yet. Empty for a sent message.
-pub(crate) fn reason(message: &pb::Message) -> Markup {
+pub(crate) fn reason(message: &pb::Message) -> Html {
     let response = message.attempts.last().filter(|_| message.state != "accepted").map_or("", |last| &last.answer);
     let word = label(&message.refused_by);
     html! {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -68,12 +68,12 @@ impl CustomerSearchPage {
 
     /// Renders the rows and the search's progress. `no_results` is shown if the search ends without a row, unless the
     /// cluster has no customers at all.
-    pub(crate) fn table(&self, page: &PageUrl, heading: &[&str], rows: &Markup, no_results: &Markup) -> Markup {
+    pub(crate) fn table(&self, page: &PageUrl, heading: &[&str], rows: &Html, no_results: &Html) -> Html {
         html! { div.sheet.scan data-rows=(ROWS_MAX) { (table(heading, rows)) (self.progress(page, no_results, None)) } }
     }
 
     /// Renders how far the search has come, with the link that continues it. A list of all customers has a `total`.
-    pub(crate) fn progress(&self, page: &PageUrl, no_results: &Markup, total: Option<u64>) -> Markup {
+    pub(crate) fn progress(&self, page: &PageUrl, no_results: &Html, total: Option<u64>) -> Html {
         let pb::SearchCustomersResponse { next_page_token, searched_count, searched_shards, shard_count, .. } =
             &self.last;
         let searched = count_with_noun(*searched_count, "customer");
@@ -100,18 +100,18 @@ impl CustomerSearchPage {
     }
 }
 
-pub(crate) fn table(heading: &[&str], rows: &Markup) -> Markup {
+pub(crate) fn table(heading: &[&str], rows: &Html) -> Html {
     table_with_numbers(heading, heading.len()..heading.len(), rows)
 }
 
 /// Renders a table whose columns in the range `numbers` are numeric.
-pub(crate) fn table_with_numbers(heading: &[&str], numbers: std::ops::Range<usize>, rows: &Markup) -> Markup {
+pub(crate) fn table_with_numbers(heading: &[&str], numbers: std::ops::Range<usize>, rows: &Html) -> Html {
     let head = html! { @for (column, name) in heading.iter().enumerate() { th.num[numbers.contains(&column)] scope="col" { (name) } } };
     // `tabindex` lets keyboard users scroll the table.
     html! { div.wide tabindex="0" { table { thead { tr { (head) } } tbody { (rows) } } } }
 }
 
-pub(crate) fn no_customers_notice() -> Markup {
+pub(crate) fn no_customers_notice() -> Html {
     html! {
         h2 { "No customers yet" }
         p {
@@ -123,7 +123,7 @@ pub(crate) fn no_customers_notice() -> Markup {
 }
 
 /// A link to the customer, by name and id.
-pub(crate) fn customer_link(id: &str, name: &str) -> Markup {
+pub(crate) fn customer_link(id: &str, name: &str) -> Html {
     html! {
         a href=(PageUrl::customer(id)) { bdi { (if name.is_empty() { id } else { name }) } }
         @if !name.is_empty() { " " code.soft { bdi { (id) } } }

@@ -1,7 +1,7 @@
 //! Renders journey statistics: the headline numbers of a page, and counts by reason with example customers.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::text::{number, prose, spaced};
@@ -42,12 +42,12 @@ pub(crate) fn total(counts: &[pb::Count]) -> u64 {
 }
 
 /// Values above their labels.
-pub(crate) fn headline_row(values: &[(String, &str)]) -> Markup {
+pub(crate) fn headline_row(values: &[(String, &str)]) -> Html {
     html! { ul.figures { @for (value, label) in values { li { b { (value) } " " span { (label) } } } } }
 }
 
 /// Renders a panel of labelled counts, or nothing if there are none. Each count expands to example customers.
-pub(crate) fn counts(heading: &str, journey: &str, counts: impl IntoIterator<Item = (String, pb::Count)>) -> Markup {
+pub(crate) fn counts(heading: &str, journey: &str, counts: impl IntoIterator<Item = (String, pb::Count)>) -> Html {
     let counts: Vec<_> = counts.into_iter().collect();
     html! { @if !counts.is_empty() { section.sheet {
         h2 { (heading) }
@@ -65,7 +65,7 @@ pub(crate) fn reasons(counts: &[pb::Count]) -> impl Iterator<Item = (String, pb:
 }
 
 /// Renders links to the journey's decisions about these customers.
-pub(crate) fn customers(journey: &str, ids: &[String]) -> Markup {
+pub(crate) fn customers(journey: &str, ids: &[String]) -> Html {
     html! { ul.some { @for id in ids { li { a href=(PageUrl::new("why").with("customer", id).with("journey", journey)) { bdi { (id) } } } } } }
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn sum_by_name<'c>(all: impl Iterator<Item = &'c pb::Count>) -> Vec<p
 }
 
 /// Renders a notice if the statistics are unavailable or incomplete. The rest of the page works without them.
-pub(crate) fn availability_notice(stats: &Result<pb::StatsResponse, Status>) -> Markup {
+pub(crate) fn availability_notice(stats: &Result<pb::StatsResponse, Status>) -> Html {
     html! {
         @match stats {
             Err(status) => p.note.wait { "Statistics are currently unavailable: " (prose(status.message())) },

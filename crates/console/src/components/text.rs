@@ -4,11 +4,11 @@
 use baton_model::number::group_thousands;
 use baton_wire::json::from_value;
 use baton_wire::pb::google;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 
 /// Renders a message from the API, showing names in backticks as code.
-pub(crate) fn prose(text: &str) -> Markup {
+pub(crate) fn prose(text: &str) -> Html {
     if text.matches('`').count() % 2 == 1 {
         return html! { bdi { (text) } };
     }
@@ -89,7 +89,7 @@ pub(crate) fn object(fields: Option<&google::Struct>, exact: &str) -> Map<String
 }
 
 /// Renders names and values. Strings appear without quotes.
-pub(crate) fn fields(fields: &Map<String, Value>) -> Markup {
+pub(crate) fn fields(fields: &Map<String, Value>) -> Html {
     html! {
         @if !fields.is_empty() {
             dl { @for (name, value) in fields {
@@ -98,6 +98,11 @@ pub(crate) fn fields(fields: &Map<String, Value>) -> Markup {
             } }
         }
     }
+}
+
+/// Whether nothing was rendered.
+pub(crate) fn is_blank(html: &Html) -> bool {
+    html.clone().into_string().is_empty()
 }
 
 #[cfg(test)]

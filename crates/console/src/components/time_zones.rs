@@ -1,6 +1,6 @@
 //! The names of time zones, and the choice of one.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::page_url::PageUrl;
 
@@ -10,12 +10,12 @@ pub(crate) fn city(zone: &str) -> String {
 }
 
 /// The company's time zone, as a link to where it is chosen.
-pub(crate) fn zone_link(zone: &str) -> Markup {
+pub(crate) fn zone_link(zone: &str) -> Html {
     html! { a href=(PageUrl::new("start").with("step", "defaults")) { (city(zone)) } }
 }
 
 /// The options of a drop-down list of all time zones.
-pub(crate) fn zone_options(chosen: &str) -> Markup {
+pub(crate) fn zone_options(chosen: &str) -> Html {
     let all = jiff::tz::TimeZoneDatabase::bundled();
     let mut zones: Vec<_> = all.available().map(|zone| zone.to_string()).filter(|zone| zone.contains('/')).collect();
     zones.sort();

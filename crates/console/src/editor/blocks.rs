@@ -3,7 +3,7 @@
 use baton_journey::document::block::{EmailBlock, products_variable};
 use baton_journey::text::edit::{self, NotEditableError};
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::codec::FieldCodec;
@@ -30,7 +30,7 @@ pub(super) fn open_index(form: &DocumentForm<'_>) -> usize {
 }
 
 /// Renders the blocks. `language` is empty for the default content.
-pub(super) fn list(form: &DocumentForm<'_>, language: &str) -> Markup {
+pub(super) fn list(form: &DocumentForm<'_>, language: &str) -> Html {
     let of_brand = |name: &str, content: &str| {
         html! {
             div.block.fixed { p { b { (name) } span.excerpt { (content) } a href=(PageUrl::new("brand")) { "Brand" } } }
@@ -117,7 +117,7 @@ pub(super) fn with_placeholders(template: &str) -> String {
 }
 
 /// Names the chosen products that their catalog lacks.
-pub(super) fn missing_products(template: &Value, preview: &pb::TemplatePreview) -> Markup {
+pub(super) fn missing_products(template: &Value, preview: &pb::TemplatePreview) -> Html {
     let variables = object(preview.vars.as_ref(), "");
     let mut missing = Vec::new();
     for (index, block) in template["blocks"].as_array().into_iter().flatten().enumerate() {
@@ -158,7 +158,7 @@ fn excerpt(block: &Value) -> Option<&str> {
         .or(block["code"].as_str())
 }
 
-fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Markup {
+fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Html {
     let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| block.get(field).is_some();
     html! {
@@ -192,7 +192,7 @@ fn content(form: &DocumentForm<'_>, block_path: &str, block: &Value) -> Markup {
 }
 
 /// Renders the inputs for the text fields of the block at the given document path.
-fn text_inputs(form: &DocumentForm<'_>, block_path: &str, block: &Value, codec: FieldCodec) -> Markup {
+fn text_inputs(form: &DocumentForm<'_>, block_path: &str, block: &Value, codec: FieldCodec) -> Html {
     let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| block.get(field).is_some();
     html! {
@@ -213,7 +213,7 @@ fn text_inputs(form: &DocumentForm<'_>, block_path: &str, block: &Value, codec: 
     }
 }
 
-fn translation(form: &DocumentForm<'_>, block_path: &str, block: &Value, language: &str) -> Markup {
+fn translation(form: &DocumentForm<'_>, block_path: &str, block: &Value, language: &str) -> Html {
     let at = format!("{block_path}.languages.{language}");
     html! {
         @for original in EmailBlock::TRANSLATABLE_FIELDS.iter().filter_map(|field| block[field].as_str()) {
@@ -226,7 +226,7 @@ fn translation(form: &DocumentForm<'_>, block_path: &str, block: &Value, languag
     }
 }
 
-fn products(form: &DocumentForm<'_>, block_path: &str) -> Markup {
+fn products(form: &DocumentForm<'_>, block_path: &str) -> Html {
     let at = |field: &str| format!("{block_path}.{field}");
     let has = |field: &str| form.get(&at(field)).is_some();
     let chosen = ["recommender", "recent"].into_iter().find(|field| has(field)).unwrap_or("catalog");
@@ -276,7 +276,7 @@ fn recently_viewed(form: &DocumentForm<'_>) -> Value {
     })
 }
 
-fn recent(form: &DocumentForm<'_>, recent_path: &str) -> Markup {
+fn recent(form: &DocumentForm<'_>, recent_path: &str) -> Html {
     let at = |field: &str| format!("{recent_path}.{field}");
     html! {
         div.row {
@@ -298,7 +298,7 @@ fn recent(form: &DocumentForm<'_>, recent_path: &str) -> Markup {
     }
 }
 
-fn tools(form: &DocumentForm<'_>, index: usize) -> Markup {
+fn tools(form: &DocumentForm<'_>, index: usize) -> Html {
     html! {
         div.acts {
             @if index > 0 { (form.button(&EditorCommand::MoveBlock(index, index - 1), "Move up")) }

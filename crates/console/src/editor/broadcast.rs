@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::Offset;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use tonic::Status;
 
@@ -32,7 +32,7 @@ const MODES: [(&str, &str, &str); 3] = [
     ("now", "Now", "As soon as it is published"),
 ];
 
-pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
+pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Html {
     let preview = preview::for_step(api, form, selected_step(form).unwrap_or(0)).await;
     html! { div.with-side {
         div.numbered { (fields(form, &preview)) (form.editor.panel("conflicts", &form.file)) }
@@ -40,7 +40,7 @@ pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
     } }
 }
 
-pub(super) fn fields(form: &DocumentForm<'_>, preview: &Markup) -> Markup {
+pub(super) fn fields(form: &DocumentForm<'_>, preview: &Html) -> Html {
     let mut segments = form.options("Segment", "Choose…");
     segments.push((EVERYONE, "All customers"));
     html! {
@@ -176,7 +176,7 @@ fn selected_step(form: &DocumentForm<'_>) -> Option<usize> {
 }
 
 /// `company_zone` is suggested until the author has chosen a time zone.
-fn schedule(FieldInputs { name, parts, is_disabled, .. }: &FieldInputs, company_zone: &str) -> Markup {
+fn schedule(FieldInputs { name, parts, is_disabled, .. }: &FieldInputs, company_zone: &str) -> Html {
     let zone = if parts[0] == "zone" { &parts[3] } else { company_zone };
     html! { div.schedule.fields {
         div.cards { @for (mode, label, description) in MODES {

@@ -3,7 +3,7 @@
 use baton_model::span::CalendarSpan;
 use baton_ports::public_paths::UNSUBSCRIBE;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::codec::{EVERYONE, FieldCodec};
@@ -42,7 +42,7 @@ struct Broadcast<'e> {
 }
 
 /// `timing` says when the broadcast goes out.
-pub(super) fn render(editor: &Editor, previews: &DraftPreviews, warnings: AudienceWarnings, timing: &str) -> Markup {
+pub(super) fn render(editor: &Editor, previews: &DraftPreviews, warnings: AudienceWarnings, timing: &str) -> Html {
     let draft = &editor.draft;
     let journey = draft.tree(&draft.main).unwrap_or_default();
     let names: Vec<_> = broadcast::messages(&journey).map(|index| broadcast::template(&journey, index)).collect();
@@ -101,7 +101,7 @@ impl ChecklistRow<'_> {
         self.tone() == "bad" || self.subject == CheckSubject::Content && !self.findings.is_empty()
     }
 
-    fn render(&self, editor: &Editor) -> Markup {
+    fn render(&self, editor: &Editor) -> Html {
         let (sign, state) = match self.tone() {
             "good" => ("✓", "ready"),
             "wait" => ("!", "warning"),

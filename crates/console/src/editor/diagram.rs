@@ -2,7 +2,7 @@
 
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::form::DocumentForm;
 use super::graph::{self, ENTRY};
@@ -27,7 +27,7 @@ struct Card {
 }
 
 /// Renders the diagram. `statistics` are those of the published journey, by step.
-pub(super) fn render(form: &DocumentForm<'_>, statistics: &[pb::Figures]) -> Markup {
+pub(super) fn render(form: &DocumentForm<'_>, statistics: &[pb::Figures]) -> Html {
     let edges = graph::edges(&form.tree);
     let page = form.editor.page.clone().with("add", "").with("step", "");
     let (cards, ends) = cards(form, &edges);

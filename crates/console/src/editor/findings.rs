@@ -6,7 +6,7 @@ use baton_journey::text::path::DocumentPath;
 use baton_journey::text::{SourceText, edit, yaml};
 use baton_model::diagnostic::DiagnosticCode;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use tonic::Status;
 
@@ -104,7 +104,7 @@ impl DraftValidation {
     }
 
     /// Renders the button that opens the list of findings.
-    pub(super) fn summary(&self) -> Markup {
+    pub(super) fn summary(&self) -> Html {
         html! { @if let Some(worst) = self.findings.first() {
             @let count = self.findings.iter().filter(|finding| finding.is_problem == worst.is_problem).count();
             button class={ "pill " (worst.tone()) } type="button" popovertarget="findings" { (count_with_noun(count as u64, worst.noun())) }
@@ -146,11 +146,11 @@ impl DraftFinding {
 }
 
 impl Editor {
-    pub(super) fn findings(&self) -> Markup {
+    pub(super) fn findings(&self) -> Html {
         html! { div #findings.sheet popover { h2 { "Problems and warnings" } (self.list_of_findings()) } }
     }
 
-    pub(super) fn list_of_findings(&self) -> Markup {
+    pub(super) fn list_of_findings(&self) -> Html {
         html! { ul { @for finding in &self.check.findings { li.item {
             span class={ "pill " (finding.tone()) } { (finding.noun()) } " "
             @let location = html! { bdi { (self.location(finding)) } };

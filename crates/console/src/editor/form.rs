@@ -1,7 +1,7 @@
 //! The inputs for the values of one document.
 
 use baton_journey::text::edit;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::codec::{FieldCodec, UNITS};
@@ -48,21 +48,21 @@ impl DocumentForm<'_> {
         codec: FieldCodec,
         at: &str,
         label: &str,
-        inputs: impl FnOnce(&FieldInputs) -> Markup,
-    ) -> Markup {
+        inputs: impl FnOnce(&FieldInputs) -> Html,
+    ) -> Html {
         self.field_without(&['\0', '\n'], codec, at, label, inputs)
     }
 
-    pub(super) fn text(&self, codec: FieldCodec, at: &str, label: &str) -> Markup {
+    pub(super) fn text(&self, codec: FieldCodec, at: &str, label: &str) -> Html {
         self.field(codec, at, label, |inputs| inputs.text(0, label, None))
     }
 
     /// Renders a text input that suggests the received event, trait or property names in `list`.
-    pub(super) fn name(&self, codec: FieldCodec, at: &str, label: &str, list: &str) -> Markup {
+    pub(super) fn name(&self, codec: FieldCodec, at: &str, label: &str, list: &str) -> Html {
         self.field(codec, at, label, |inputs| inputs.text(0, label, Some(list)))
     }
 
-    pub(super) fn text_area(&self, codec: FieldCodec, at: &str, label: &str) -> Markup {
+    pub(super) fn text_area(&self, codec: FieldCodec, at: &str, label: &str) -> Html {
         let is_code = codec == FieldCodec::Yaml || at.ends_with("ml");
         self.field_without(&['\0'], codec, at, label, |FieldInputs { name, parts, is_disabled, problems }| html! {
             // Browsers drop the first line break of a text area.
@@ -73,12 +73,12 @@ impl DocumentForm<'_> {
         })
     }
 
-    pub(super) fn select(&self, codec: FieldCodec, at: &str, label: &str, options: &[(&str, &str)]) -> Markup {
+    pub(super) fn select(&self, codec: FieldCodec, at: &str, label: &str, options: &[(&str, &str)]) -> Html {
         self.field(codec, at, label, |inputs| inputs.select(0, label, options))
     }
 
     /// Renders an input for the id of another document.
-    pub(super) fn reference(&self, codec: FieldCodec, at: &str, label: &str, kind: &str) -> Markup {
+    pub(super) fn reference(&self, codec: FieldCodec, at: &str, label: &str, kind: &str) -> Html {
         let options = self.options(kind, if codec == FieldCodec::Required { "Choose…" } else { "None" });
         let can_create = options.len() == 1 && matches!(kind, "Topic" | "Purpose" | "Channel");
         let create = self.button(
@@ -89,7 +89,7 @@ impl DocumentForm<'_> {
     }
 
     /// Renders an input for the URL of an image, with an upload button if the user may publish.
-    pub(super) fn image(&self, codec: FieldCodec, at: &str, label: &str) -> Markup {
+    pub(super) fn image(&self, codec: FieldCodec, at: &str, label: &str) -> Html {
         let input = self.text(codec, at, label);
         if self.editor.may_publish { crate::pages::images::chooser(&input) } else { input }
     }
@@ -108,7 +108,7 @@ impl DocumentForm<'_> {
             .collect()
     }
 
-    pub(super) fn duration(&self, at: &str, label: &str) -> Markup {
+    pub(super) fn duration(&self, at: &str, label: &str) -> Html {
         self.field(FieldCodec::Duration, at, label, |inputs| {
             html! {
                 span.amount.short[inputs.parts[0].len() < 5] { (inputs.text(0, label, None)) }
@@ -118,29 +118,29 @@ impl DocumentForm<'_> {
     }
 
     /// A link to the editor of the document with that id, within this draft.
-    pub(super) fn link(&self, kind: &str, id: &str, label: &str) -> Markup {
+    pub(super) fn link(&self, kind: &str, id: &str, label: &str) -> Html {
         html! { @if self.editor.draft.ids(kind).contains(&id) { a.button href=(self.editor.address(&format!("{kind}/{id}"), "")) { (label) } } }
     }
 
     /// A link to the editor of a segment that belongs to this journey. Editing a shared one would change other
     /// campaigns.
-    pub(super) fn own_segment_link(&self, id: &str) -> Markup {
+    pub(super) fn own_segment_link(&self, id: &str) -> Html {
         let draft = &self.editor.draft;
         let name = format!("Segment/{id}");
         html! { @if draft.published(&name).is_none() || draft.is_named_for_journey(&name) { (self.link("Segment", id, "Edit segment")) } }
     }
 
-    pub(super) fn button(&self, command: &EditorCommand, label: &str) -> Markup {
+    pub(super) fn button(&self, command: &EditorCommand, label: &str) -> Html {
         html! { @if self.editor.may_edit { button name="do" value=(self.encode(command)) { (label) } } }
     }
 
-    pub(super) fn remove(&self, at: &str, label: &str) -> Markup {
+    pub(super) fn remove(&self, at: &str, label: &str) -> Html {
         let command = self.encode(&EditorCommand::Remove(at.to_owned()));
         html! { @if self.editor.may_edit { button.remove name="do" value=(command) aria-label=(label) title=(label) { "×" } } }
     }
 
     /// Buttons for alternatives, each with its label and whether it is the current one.
-    pub(super) fn switch<'l>(&self, choices: impl IntoIterator<Item = (&'l str, bool, EditorCommand)>) -> Markup {
+    pub(super) fn switch<'l>(&self, choices: impl IntoIterator<Item = (&'l str, bool, EditorCommand)>) -> Html {
         html! { span.switch { @for (label, is_on, command) in choices {
             button type=[is_on.then_some("button")] name="do" value=(self.encode(&command)) aria-pressed=(is_on)
                 disabled[!self.editor.may_edit]
@@ -151,7 +151,7 @@ impl DocumentForm<'_> {
     }
 
     /// A button that opens a list of commands.
-    pub(super) fn menu<'l>(&self, label: &str, commands: impl IntoIterator<Item = (&'l str, EditorCommand)>) -> Markup {
+    pub(super) fn menu<'l>(&self, label: &str, commands: impl IntoIterator<Item = (&'l str, EditorCommand)>) -> Html {
         html! { @if self.editor.may_edit { details.menu {
             summary.button { (label) }
             div { @for (label, command) in commands { (self.button(&command, label)) } }
@@ -159,7 +159,7 @@ impl DocumentForm<'_> {
     }
 
     /// Names the fields of a map that the form does not show. `shown` lists the others, separated by spaces.
-    pub(super) fn unshown_fields(&self, at: &str, shown: &str) -> Markup {
+    pub(super) fn unshown_fields(&self, at: &str, shown: &str) -> Html {
         let names = self.get(at).and_then(Value::as_object).into_iter().flat_map(|fields| fields.keys());
         let others: Vec<_> =
             names.filter(|name| !shown.split(' ').any(|known| known == *name)).map(|name| spaced(name)).collect();
@@ -173,7 +173,7 @@ impl DocumentForm<'_> {
         }
     }
 
-    pub(super) fn only_yaml(&self, at: &str) -> Markup {
+    pub(super) fn only_yaml(&self, at: &str) -> Html {
         html! { p.hint {
             code { bdi { (self.get(at).map_or_default(Value::to_string)) } } " "
             a href=(self.editor.address(&self.file, "yaml")) { "Edit as YAML" }
@@ -192,8 +192,8 @@ impl DocumentForm<'_> {
         codec: FieldCodec,
         at: &str,
         label: &str,
-        inputs: impl FnOnce(&FieldInputs) -> Markup,
-    ) -> Markup {
+        inputs: impl FnOnce(&FieldInputs) -> Html,
+    ) -> Html {
         let parts = codec.to_inputs(self.get(at)).filter(|parts| parts.iter().all(|part| !part.contains(lost)));
         let id = anchor(&self.file, at);
         let findings = self.editor.check.at(&self.file, at).collect::<Vec<_>>();
@@ -215,7 +215,7 @@ impl DocumentForm<'_> {
 }
 
 impl FieldInputs {
-    pub(super) fn text(&self, part: usize, label: &str, list: Option<&str>) -> Markup {
+    pub(super) fn text(&self, part: usize, label: &str, list: Option<&str>) -> Html {
         html! {
             input name=(self.name) value=(self.parts[part]) aria-label=(label) list=[list] dir="auto" disabled[self.is_disabled]
                 aria-invalid=(self.problems.is_some()) aria-describedby=[&self.problems];
@@ -223,12 +223,12 @@ impl FieldInputs {
     }
 
     /// Renders a short text input, because an input of type `number` would drop text that it cannot parse.
-    pub(super) fn number(&self, part: usize, label: &str) -> Markup {
+    pub(super) fn number(&self, part: usize, label: &str) -> Html {
         html! { span.short { (self.text(part, label, None)) } }
     }
 
     /// Renders a drop-down list. The current value is always among the options.
-    pub(super) fn select(&self, part: usize, label: &str, options: &[(&str, &str)]) -> Markup {
+    pub(super) fn select(&self, part: usize, label: &str, options: &[(&str, &str)]) -> Html {
         let chosen = &self.parts[part];
         html! {
             select name=(self.name) aria-label=(label) disabled[self.is_disabled]

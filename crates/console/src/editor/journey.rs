@@ -1,7 +1,7 @@
 //! The tabs of a journey: its steps, its settings, and a simulation.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 use tonic::Status;
 
@@ -23,7 +23,7 @@ const SIMULATED_DAYS: i64 = 90;
 /// Each page of 1,000 decisions replays the history again, so a simulation stops after this many.
 const PAGES_MAX: usize = 10;
 
-pub(super) async fn steps(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
+pub(super) async fn steps(api: &ConsoleApi, form: &DocumentForm<'_>) -> Html {
     let page = &form.editor.page;
     let panel = match graph::steps(&form.tree).iter().position(|step| step["id"] == page.get("step")) {
         _ if !page.get("add").is_empty() => {
@@ -61,7 +61,7 @@ fn event_codec(form: &DocumentForm<'_>) -> FieldCodec {
     if form.get("entry.event").is_some_and(Value::is_array) { FieldCodec::List } else { FieldCodec::Required }
 }
 
-pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn entry(form: &DocumentForm<'_>) -> Html {
     let has = |field: &str| form.get(&format!("entry.{field}")).is_some();
     let triggers = [
         ("Event", "event", json!("")),
@@ -120,7 +120,7 @@ pub(super) fn entry(form: &DocumentForm<'_>) -> Markup {
 }
 
 /// Renders the inputs for the `event` field of the map at path `at`, and for its filter.
-pub(super) fn event(form: &DocumentForm<'_>, at: &str, codec: FieldCodec, label: &str) -> Markup {
+pub(super) fn event(form: &DocumentForm<'_>, at: &str, codec: FieldCodec, label: &str) -> Html {
     let matches = [("", "Choose…"), ("key", "the run with the same key"), ("any", "every run")];
     html! { div.fields {
         (form.name(codec, &format!("{at}.event"), label, "events"))
@@ -133,7 +133,7 @@ pub(super) fn event(form: &DocumentForm<'_>, at: &str, codec: FieldCodec, label:
     } }
 }
 
-pub(super) fn permission(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn permission(form: &DocumentForm<'_>) -> Html {
     html! {
         div.row {
             (form.reference(FieldCodec::Optional, "topic", "Topic", "Topic"))
@@ -142,7 +142,7 @@ pub(super) fn permission(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-pub(super) fn goal(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn goal(form: &DocumentForm<'_>) -> Html {
     let goal = &form.tree["goal"];
     let within = goal["within"].as_str().unwrap_or("7d");
     let status = |label, status| {
@@ -178,7 +178,7 @@ pub(super) fn goal(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-pub(super) fn settings(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn settings(form: &DocumentForm<'_>) -> Html {
     let categories = [("marketing", "Marketing"), ("service", "Service"), ("transactional", "Transactional")];
     let exits = [("On an event", json!({"event": ""})), ("On a condition", json!({"when": {"any": []}}))];
     html! { div.halves {
@@ -240,7 +240,7 @@ pub(super) fn settings(form: &DocumentForm<'_>) -> Markup {
     } }
 }
 
-pub(super) async fn simulation(api: &ConsoleApi, form: &DocumentForm<'_>) -> Markup {
+pub(super) async fn simulation(api: &ConsoleApi, form: &DocumentForm<'_>) -> Html {
     let sample = PreviewCustomer::choose(api, &form.editor.page).await;
     let result = match &sample.customer {
         _ if form.editor.check.has_problems() => html! { p.note.wait { "Fix the draft’s problems to simulate it." } },
@@ -261,7 +261,7 @@ pub(super) async fn simulation(api: &ConsoleApi, form: &DocumentForm<'_>) -> Mar
     }
 }
 
-async fn simulate(api: &ConsoleApi, form: &DocumentForm<'_>, customer: &pb::Customer) -> Result<Markup, Status> {
+async fn simulate(api: &ConsoleApi, form: &DocumentForm<'_>, customer: &pb::Customer) -> Result<Html, Status> {
     let customer_id = customer.customer_id.clone();
     let files = form.editor.draft.stored.files.clone();
     let mut until = customer.time.unwrap_or_default();

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use tonic::Status;
 
@@ -49,7 +49,7 @@ impl DraftPreviews {
         Self { sample, languages, messages: render_all(api, draft, &params).await }
     }
 
-    pub(super) fn sheet(&self, editor: &Editor) -> Markup {
+    pub(super) fn sheet(&self, editor: &Editor) -> Html {
         let page = &editor.page;
         let languages =
             [("", "Default language")].into_iter().chain(self.languages.iter().map(|code| (&**code, &**code)));
@@ -107,7 +107,7 @@ pub(super) async fn render_all(api: &ConsoleApi, draft: &EditorDraft, params: &P
 }
 
 /// Shows messages side by side, each at its full height.
-pub(super) fn gallery(messages: &[MessagePreview], screen: &str) -> Markup {
+pub(super) fn gallery(messages: &[MessagePreview], screen: &str) -> Html {
     html! { div.variants { @for MessagePreview { title, share, params, rendered } in messages { figure {
         @if messages.len() > 1 { figcaption.apart {
             b { bdi { (title) } }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::{ConsoleApi, with_timeout};
 use crate::components::text::count_with_noun;
@@ -17,7 +17,7 @@ const WAIT_MAX: Duration = Duration::from_secs(3);
 const SUGGESTIONS_MAX: usize = 300;
 
 /// Suggests the pools of single-use codes.
-pub(super) async fn pools(api: &ConsoleApi) -> Markup {
+pub(super) async fn pools(api: &ConsoleApi) -> Html {
     let listed = api.codes().list(with_timeout(WAIT_MAX, pb::ListPoolsRequest::default())).await;
     let pools = listed.map_or_default(|listed| listed.into_inner().pools);
     html! { datalist #pools { @for pool in pools { option value=(pool.id) { (count_with_noun(pool.available, "code")) } } } }
@@ -65,7 +65,7 @@ impl NameSuggestions {
         })
     }
 
-    pub(super) fn suggestions(&self) -> Markup {
+    pub(super) fn suggestions(&self) -> Html {
         html! { @for list in ["events", "traits", "properties"] { datalist id=(list) {
             @for (name, seen) in self.list(list).take(SUGGESTIONS_MAX) {
                 option value=(name) { @for kind in &seen.types { (kind) " · " } "seen " (count_with_noun(seen.count, "time")) }

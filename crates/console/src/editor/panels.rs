@@ -4,7 +4,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 use super::draft::EditorDraft;
@@ -30,7 +30,7 @@ pub(crate) const COUNTED_MAX: usize = 5;
 impl Editor {
     /// Renders the placeholder of a panel. Its URL changes with the documents that the panel depends on. Only the
     /// recipients panel depends on templates.
-    pub(super) fn panel(&self, name: &str, file: &str) -> Markup {
+    pub(super) fn panel(&self, name: &str, file: &str) -> Html {
         let mut state = DefaultHasher::new();
         let files = self
             .draft
@@ -54,7 +54,7 @@ pub(crate) fn recipient_panels(
     panel: &PageUrl,
     messages: &[pb::MessageStep],
     documents: &[pb::Definition],
-) -> Markup {
+) -> Html {
     html! { @if !messages.is_empty() { section.sheet id=(id) {
         h2 { "Recipients" }
         @for (index, pb::MessageStep { journey, step }) in messages.iter().enumerate() {
@@ -67,7 +67,7 @@ pub(crate) fn recipient_panels(
     } } }
 }
 
-pub(super) fn lazy_panel(address: &PageUrl) -> Markup {
+pub(super) fn lazy_panel(address: &PageUrl) -> Html {
     let name = address.get("show");
     html! { section.sheet id=(name) { h2 { (title(name)) } div data-load=(address) { a href=(address) { "Calculate" } } } }
 }
@@ -139,7 +139,7 @@ impl AudienceEstimate {
         format!("≈\u{a0}{}", decimal((scaled / unit).round() * unit, 0))
     }
 
-    pub(super) fn progress(&self, page: &PageUrl) -> Markup {
+    pub(super) fn progress(&self, page: &PageUrl) -> Html {
         html! { @if !self.audience.next_page_token.is_empty() {
             p.hint {
                 (if self.audience.searched_shards == 0 { "A rough guess from the first " } else { "Estimated from " })
@@ -157,7 +157,7 @@ impl AudienceEstimate {
     }
 }
 
-async fn size(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+async fn size(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Html, Status> {
     let segment = split_name(page.get("doc")).1.to_owned();
     let files = draft.stored_of("Segment");
     let is_change = !files.is_empty() && draft.published(page.get("doc")).is_some();
@@ -183,7 +183,7 @@ async fn size(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<M
     })
 }
 
-async fn effect(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+async fn effect(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Html, Status> {
     let request = pb::PreviewRequest { files: draft.stored.files.clone(), sample_size: sample_size(page) };
     let mut preview = match api.journeys().preview(with_timeout(PREVIEW_TIMEOUT, request)).await {
         Ok(preview) => preview.into_inner(),
@@ -209,7 +209,7 @@ async fn extrapolate(
     page: &PageUrl,
     sample: Option<pb::CustomerSample>,
     counts: Vec<&mut u64>,
-) -> Result<Markup, Status> {
+) -> Result<Html, Status> {
     let Some(sample) = sample.filter(|sample| sample.is_partial) else { return Ok(html! {}) };
     let customers = api.stats(pb::StatsRequest::default()).await?.customers.max(sample.customers);
     for count in counts {
@@ -221,7 +221,7 @@ async fn extrapolate(
     } })
 }
 
-async fn conflicts(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+async fn conflicts(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Html, Status> {
     let id = split_name(&draft.main).1;
     let now = api.now().await?;
     let ahead = draft

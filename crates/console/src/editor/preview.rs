@@ -1,10 +1,10 @@
 //! Previews a draft's message as a chosen customer would get it, and sends test messages.
 
 use axum::http::header::CONTENT_SECURITY_POLICY;
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{self, IntoResponse, Response};
 use baton_wire::message::extra_lines;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use tonic::Status;
 
@@ -60,7 +60,7 @@ impl PreviewCustomer {
         Self { customer: api.customer(&id.unwrap_or_default()).await.ok(), query, suggestions }
     }
 
-    pub(super) fn input(&self, name: &str, label: &str) -> Markup {
+    pub(super) fn input(&self, name: &str, label: &str) -> Html {
         html! { div {
             label { (label) input name=(name) value=(self.query) list="customers" placeholder="Id, email address or name" maxlength="200"; }
             datalist #customers { @for found in &self.suggestions { option value=(found.customer_id) { (found.name) } } }
@@ -74,7 +74,7 @@ impl PreviewCustomer {
 }
 
 /// Renders the preview of a message step, and nothing for other steps.
-pub(super) async fn for_step(api: &ConsoleApi, form: &DocumentForm<'_>, index: usize) -> Markup {
+pub(super) async fn for_step(api: &ConsoleApi, form: &DocumentForm<'_>, index: usize) -> Html {
     let step = &form.tree["steps"][index];
     if !step["message"]["template"].is_string() {
         return html! {};
@@ -99,7 +99,7 @@ pub(super) fn of_draft(params: PageUrl, editor: &Editor, sample: &PreviewCustome
 }
 
 /// Renders the preview panel. `params` names the template, and optionally the step, channel and language.
-pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) -> Markup {
+pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) -> Html {
     let page = &editor.page;
     let draft = &editor.draft;
     let sample = PreviewCustomer::choose(api, &editor.page).await;
@@ -134,14 +134,14 @@ pub(super) async fn sheet(api: &ConsoleApi, editor: &Editor, params: PageUrl) ->
 }
 
 /// Renders the choice of a screen size.
-pub(super) fn screens(page: &PageUrl, current: &str) -> Markup {
+pub(super) fn screens(page: &PageUrl, current: &str) -> Html {
     html! { span.switch { @for (screen, label) in [("", "Desktop"), ("phone", "Phone"), ("text", "Plain text")] {
         a href={ (page.clone().with("screen", screen)) "#preview" } aria-current=[(current == screen).then_some("true")] { (label) }
     } } }
 }
 
 /// Renders the inputs that send each of these previews to one address.
-pub(super) fn test_inputs<'p>(previews: impl IntoIterator<Item = &'p PageUrl>) -> Markup {
+pub(super) fn test_inputs<'p>(previews: impl IntoIterator<Item = &'p PageUrl>) -> Html {
     let previews: Vec<_> = previews.into_iter().map(PageUrl::to_string).collect();
     html! { div.question {
         input type="hidden" name="preview" value=(previews.join(" "));
@@ -151,12 +151,12 @@ pub(super) fn test_inputs<'p>(previews: impl IntoIterator<Item = &'p PageUrl>) -
 }
 
 /// The frame of an email. The browser script replaces its content without losing the scroll position.
-fn frame(params: &PageUrl) -> Markup {
+fn frame(params: &PageUrl) -> Html {
     html! { div.frame data-frame=(params) { iframe sandbox="allow-same-origin" src=(params) title="Preview of the email" {} } }
 }
 
 /// A sample email with the published brand, or with a revision of its draft.
-pub(crate) fn for_brand(draft: Option<&pb::Draft>) -> Markup {
+pub(crate) fn for_brand(draft: Option<&pb::Draft>) -> Html {
     let params = PageUrl::new("preview").with("template", SAMPLE_ID);
     let params = match draft {
         Some(draft) => params.with("draft", &draft.name).with("revision", &draft.revision.to_string()),
@@ -177,10 +177,11 @@ pub(crate) async fn html(visitor: &ConsoleVisitor, params: &PageUrl) -> Result<R
         .get("block")
         .parse::<usize>()
         .map(|index| format!("<style>.block-{index} {{ outline: 2px solid #3553c9; outline-offset: -2px }}</style>"));
-    Ok(([(CONTENT_SECURITY_POLICY, PREVIEW_CSP)], Html(preview.html + &outline.unwrap_or_default())).into_response())
+    Ok(([(CONTENT_SECURITY_POLICY, PREVIEW_CSP)], response::Html(preview.html + &outline.unwrap_or_default()))
+        .into_response())
 }
 
-pub(super) async fn send_test(visitor: &ConsoleVisitor, draft: &EditorDraft, form: &PageUrl) -> Result<Markup, Status> {
+pub(super) async fn send_test(visitor: &ConsoleVisitor, draft: &EditorDraft, form: &PageUrl) -> Result<Html, Status> {
     let previews: Vec<_> = form.get("preview").split(' ').take(TESTS_MAX).map(PageUrl::parse_local).collect();
     for params in &previews {
         let template = Some(request(draft, params));
@@ -230,7 +231,7 @@ pub(super) fn request(draft: &EditorDraft, params: &PageUrl) -> pb::PreviewTempl
     }
 }
 
-pub(super) fn message(preview: &pb::TemplatePreview, params: &PageUrl, screen: &str) -> Markup {
+pub(super) fn message(preview: &pb::TemplatePreview, params: &PageUrl, screen: &str) -> Html {
     html! {
         div.envelope.phone[screen == "phone"] {
             div {

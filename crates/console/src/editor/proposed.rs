@@ -1,7 +1,7 @@
 //! A proposed campaign as its approver needs to see it: when it goes out, to whom, and what it says.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::draft::EditorDraft;
@@ -31,7 +31,7 @@ pub(crate) async fn with_broadcasts(
 }
 
 /// Renders the broadcasts of a proposal, and the messages of its other journeys. `page` is the proposal's URL.
-pub(crate) async fn campaigns(api: &ConsoleApi, page: &PageUrl, changes: &[pb::DocumentChange]) -> Markup {
+pub(crate) async fn campaigns(api: &ConsoleApi, page: &PageUrl, changes: &[pb::DocumentChange]) -> Html {
     html! { @for change in changes.iter().filter(|change| split_name(&change.name).0 == "Journey") {
         @let time = broadcast::time(&change.text);
         @let draft = EditorDraft::from_changes(changes, &change.name);
@@ -46,7 +46,7 @@ pub(crate) async fn campaigns(api: &ConsoleApi, page: &PageUrl, changes: &[pb::D
     } }
 }
 
-async fn messages(api: &ConsoleApi, page: &PageUrl, draft: &EditorDraft) -> Markup {
+async fn messages(api: &ConsoleApi, page: &PageUrl, draft: &EditorDraft) -> Html {
     let sample = PreviewCustomer::choose(api, page).await;
     let customer = sample.customer.as_ref().map_or("", |customer| &customer.customer_id);
     let params = PageUrl::new("preview").with("proposal", page.get("id")).with("customer", customer);

@@ -6,7 +6,7 @@ use baton_model::time::zone;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use tonic::Status;
 
@@ -58,7 +58,7 @@ pub(super) async fn warnings(api: &ConsoleApi, draft: &EditorDraft) -> Result<Au
     })
 }
 
-pub(super) async fn show(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Markup, Status> {
+pub(super) async fn show(api: &ConsoleApi, draft: &EditorDraft, page: &PageUrl) -> Result<Html, Status> {
     let id = Some(page.get("journey")).filter(|id| !id.is_empty()).unwrap_or(split_name(&draft.main).1);
     let request = pb::GetAudienceRequest {
         journey: id.to_owned(),
@@ -120,7 +120,7 @@ async fn send_time(api: &ConsoleApi, journey: &Value) -> Result<Option<SendTime>
 }
 
 /// Renders the recipients by time zone, and says which zone applies to those without one.
-fn time_zones(estimate: &AudienceEstimate, journey: &Value, company_zone: &str, time: Option<&SendTime>) -> Markup {
+fn time_zones(estimate: &AudienceEstimate, journey: &Value, company_zone: &str, time: Option<&SendTime>) -> Html {
     let fallback = journey["timezone"].as_str().unwrap_or(company_zone);
     let zones = &estimate.audience.time_zones;
     let unknown = zones.iter().find(|count| count.name.is_empty()).map_or(0, |count| count.count);

@@ -3,7 +3,7 @@
 use baton_wire::cause;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 use super::draft::EditorDraft;
@@ -21,7 +21,7 @@ use crate::pages::publish::PUBLISH_TIMEOUT;
 use crate::pages::publish::review::concurrent_changes;
 use crate::visitor::ConsoleVisitor;
 
-pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
+pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Html {
     let draft = &editor.draft;
     let changes = &editor.check.changes;
     let newer: Vec<_> = changes
@@ -81,7 +81,7 @@ pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Markup {
 }
 
 /// The findings and the changed documents of a draft that is not a broadcast.
-fn summary(editor: &Editor, timing: &str) -> Markup {
+fn summary(editor: &Editor, timing: &str) -> Html {
     let changes = &editor.check.changes;
     html! { section.sheet.fields {
         h2 {
@@ -118,7 +118,7 @@ async fn deleted<'d>(api: &ConsoleApi, draft: &'d EditorDraft) -> Result<Vec<&'d
     Ok(deleted)
 }
 
-fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Markup {
+fn decision(editor: &Editor, overtaken_by: Option<u64>, deleted: &[&str]) -> Html {
     let draft = &editor.draft;
     let is_blocked = editor.check.has_problems();
     let is_new_broadcast = draft.is_broadcast() && draft.published(&draft.main).is_none();

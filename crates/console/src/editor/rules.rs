@@ -1,6 +1,6 @@
 //! The rule builder, for segments and for the conditions of journeys.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::codec::FieldCodec;
@@ -45,7 +45,7 @@ pub(super) enum RuleSubject {
     Event,
 }
 
-pub(super) fn builder(form: &DocumentForm<'_>, at: &str, about: RuleSubject) -> Markup {
+pub(super) fn builder(form: &DocumentForm<'_>, at: &str, about: RuleSubject) -> Html {
     let additions = conditions(form, about)
         .into_iter()
         .map(|(label, rule)| (label, EditorCommand::AddCondition(at.to_owned(), rule)));
@@ -93,7 +93,7 @@ fn conditions(form: &DocumentForm<'_>, about: RuleSubject) -> Vec<(&'static str,
     all
 }
 
-fn condition(form: &DocumentForm<'_>, whole: &str, about: RuleSubject) -> Markup {
+fn condition(form: &DocumentForm<'_>, whole: &str, about: RuleSubject) -> Html {
     let is_negated = form.get(&format!("{whole}.not")).is_some();
     let at = if is_negated { format!("{whole}.not") } else { whole.to_owned() };
     html! { div.condition {
@@ -102,7 +102,7 @@ fn condition(form: &DocumentForm<'_>, whole: &str, about: RuleSubject) -> Markup
     } }
 }
 
-fn inputs(form: &DocumentForm<'_>, here: &str, about: RuleSubject) -> Markup {
+fn inputs(form: &DocumentForm<'_>, here: &str, about: RuleSubject) -> Html {
     let rule = form.get(here).unwrap_or(&Value::Null);
     let Some(kind) = rule.as_object().and_then(|fields| fields.keys().next()) else { return expression(form, here) };
     let whole = format!("{here}.{kind}");
@@ -146,7 +146,7 @@ fn inputs(form: &DocumentForm<'_>, here: &str, about: RuleSubject) -> Markup {
     } }
 }
 
-fn expression(form: &DocumentForm<'_>, at: &str) -> Markup {
+fn expression(form: &DocumentForm<'_>, at: &str) -> Html {
     let kinds = [(FieldCodec::Trait, "Trait", TRAITS.list), (FieldCodec::Property, "Property", PROPERTIES.list)];
     let Some((codec, label, list)) = kinds.into_iter().find(|(codec, ..)| codec.to_inputs(form.get(at)).is_some())
     else {

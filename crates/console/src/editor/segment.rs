@@ -1,7 +1,7 @@
 //! The tabs of a segment: its rule with its size and trend, and its members.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::form::DocumentForm;
@@ -15,7 +15,7 @@ use crate::pages::library::used_by;
 
 const TREND_DAYS: u32 = 90;
 
-pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Markup, Status> {
+pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Html, Status> {
     let mut insights = api.insights();
     let request = pb::GetSegmentHistoryRequest { workspace: 0, segment: form.id().to_owned(), days: TREND_DAYS };
     let (history, users) = futures::join!(insights.get_segment_history(request), used_by(api, &form.file));
@@ -42,7 +42,7 @@ pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Ma
     } })
 }
 
-pub(super) async fn members(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Markup, Status> {
+pub(super) async fn members(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Html, Status> {
     let page = &form.editor.page;
     let trait_names = ["name", "first_name", "last_name", "email"].map(str::to_owned).to_vec();
     let request = pb::ListMembersRequest {

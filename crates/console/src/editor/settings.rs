@@ -1,6 +1,6 @@
 //! The forms of the brand, topics, purposes, channels, policies and revenue.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 
 use super::codec::FieldCodec;
@@ -10,7 +10,7 @@ use super::{preview, template};
 use crate::components::time_zones::zone_link;
 
 /// Renders the form for a kind of document. Returns `None` for a kind that has no form.
-pub(super) fn show(kind: &str, form: &DocumentForm<'_>) -> Option<Markup> {
+pub(super) fn show(kind: &str, form: &DocumentForm<'_>) -> Option<Html> {
     let fields = match kind {
         "Brand" => brand(form),
         "Topic" => topic(form),
@@ -26,7 +26,7 @@ pub(super) fn show(kind: &str, form: &DocumentForm<'_>) -> Option<Markup> {
     )
 }
 
-fn brand(form: &DocumentForm<'_>) -> Markup {
+fn brand(form: &DocumentForm<'_>) -> Html {
     // A colour picker cannot be empty.
     let colour =
         |at, label| {
@@ -61,7 +61,7 @@ fn brand(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-fn topic(form: &DocumentForm<'_>) -> Markup {
+fn topic(form: &DocumentForm<'_>) -> Html {
     let defaults = [("unsubscribed", "Only those who subscribe"), ("subscribed", "Everyone, until they unsubscribe")];
     html! {
         (form.text(FieldCodec::Optional, "name", "Name"))
@@ -73,7 +73,7 @@ fn topic(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-fn purpose(form: &DocumentForm<'_>) -> Markup {
+fn purpose(form: &DocumentForm<'_>) -> Html {
     let bases = [("consent", "Consent"), ("legitimate_interest", "Legitimate interest"), ("contract", "Contract")];
     html! {
         (form.select(FieldCodec::Required, "legal_basis", "Legal basis", &bases))
@@ -81,7 +81,7 @@ fn purpose(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-fn channel(form: &DocumentForm<'_>) -> Markup {
+fn channel(form: &DocumentForm<'_>) -> Html {
     let types = [
         ("email", "Email"),
         ("sms", "SMS"),
@@ -109,7 +109,7 @@ fn channel(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-fn policy(form: &DocumentForm<'_>) -> Markup {
+fn policy(form: &DocumentForm<'_>) -> Html {
     let checks = [
         ("Frequency cap", json!({"frequency_cap": {"scope": "global", "limit": 3, "window": "rolling 7d"}})),
         ("Quiet hours", json!({"quiet_hours": {"from": "21:00", "to": "08:00"}})),
@@ -128,7 +128,7 @@ fn policy(form: &DocumentForm<'_>) -> Markup {
     }
 }
 
-fn check(form: &DocumentForm<'_>, at: &str) -> Markup {
+fn check(form: &DocumentForm<'_>, at: &str) -> Html {
     let cap = format!("{at}.frequency_cap");
     let hours = format!("{at}.quiet_hours");
     let ahead = format!("{at}.look_ahead");
@@ -180,7 +180,7 @@ fn check(form: &DocumentForm<'_>, at: &str) -> Markup {
     }
 }
 
-fn revenue(form: &DocumentForm<'_>) -> Markup {
+fn revenue(form: &DocumentForm<'_>) -> Html {
     html! {
         h2 { "Orders" }
         div.row {

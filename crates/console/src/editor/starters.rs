@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use baton_journey::text::edit::{self, NotEditableError};
 use baton_journey::text::{SourceText, yaml};
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::comparison::PROPERTIES;
@@ -120,7 +120,7 @@ pub(crate) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 
 /// Asks for a name, and for a starter or one of the `templates`. Unless `suggested` names a starter, the first is
 /// chosen.
-pub(crate) fn form(context: PageContext<'_>, kind: &str, suggested: &str, templates: &[pb::Definition]) -> Markup {
+pub(crate) fn form(context: PageContext<'_>, kind: &str, suggested: &str, templates: &[pb::Definition]) -> Html {
     let starters = STARTERS.iter().filter(|starter| starter.0 == kind);
     let chosen = starters.clone().position(|starter| starter.1 == suggested).unwrap_or(0);
     let inputs = html! {

@@ -3,7 +3,7 @@
 use baton_journey::text::edit::NotEditableError;
 use baton_model::span::CalendarSpan;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::codec::FieldCodec;
@@ -62,7 +62,7 @@ pub(super) fn describe(step: &Value) -> String {
 }
 
 /// The choice of a step to insert into an edge. A message can begin as a copy of one of the `templates`.
-pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str, templates: &[pb::Definition]) -> Markup {
+pub(super) fn chooser(form: &DocumentForm<'_>, edge: &str, templates: &[pb::Definition]) -> Html {
     let copies = templates.iter().map(|template| {
         let command = EditorCommand::AddCopiedMessage(edge.to_owned(), format!("Template/{}", template.id));
         (display_name(templates, "Template", &template.id), command)
@@ -120,7 +120,7 @@ pub(super) fn add(draft: &mut EditorDraft, file: &str, edge: &str, kind: &str) -
     Ok(id)
 }
 
-pub(super) fn fields(form: &DocumentForm<'_>, index: usize) -> Markup {
+pub(super) fn fields(form: &DocumentForm<'_>, index: usize) -> Html {
     let steps = graph::steps(&form.tree);
     let here = format!("steps[{index}]");
     let targets: Vec<_> =
@@ -138,13 +138,13 @@ pub(super) fn fields(form: &DocumentForm<'_>, index: usize) -> Markup {
         div.apart { h2 { bdi { (title(step)) } } (form.button(&EditorCommand::DeleteStep(index), "Delete step")) }
         div { @for finding in form.editor.check.at(&form.file, &here) {
             @let message = prose(&finding.message);
-            @if !own.0.contains(&message.0) { p class={ "finding " (finding.tone()) } { (message) } }
+            @if !own.clone().into_string().contains(&message.clone().into_string()) { p class={ "finding " (finding.tone()) } { (message) } }
         } }
         (own)
     } }
 }
 
-fn kind_fields(form: &DocumentForm<'_>, here: &str, step: &Value) -> Markup {
+fn kind_fields(form: &DocumentForm<'_>, here: &str, step: &Value) -> Html {
     let kind = graph::kind(step);
     let body = &step[kind];
     let whole = format!("{here}.{kind}");
@@ -218,7 +218,7 @@ fn kind_fields(form: &DocumentForm<'_>, here: &str, step: &Value) -> Markup {
 }
 
 /// Renders the fields of a message step, and the subject and text of its template.
-pub(super) fn message(form: &DocumentForm<'_>, whole: &str) -> Markup {
+pub(super) fn message(form: &DocumentForm<'_>, whole: &str) -> Html {
     let at = |field: &str| format!("{whole}.{field}");
     let id = form.get(&at("template")).and_then(Value::as_str).unwrap_or_default();
     let template = form.editor.form(&format!("Template/{id}"));

@@ -1,6 +1,6 @@
 //! The content of a template, beside its preview.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 use tonic::Status;
 
@@ -16,7 +16,7 @@ use crate::pages::library::used_by;
 /// The menu offers only the most frequent traits.
 const VALUES_MAX: usize = 12;
 
-pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Markup, Status> {
+pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Html, Status> {
     let of = PageUrl::new("preview")
         .with("template", form.id())
         .with("language", language(form))
@@ -30,7 +30,7 @@ pub(super) async fn show(api: &ConsoleApi, form: &DocumentForm<'_>) -> Result<Ma
     })
 }
 
-pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn fields(form: &DocumentForm<'_>) -> Html {
     let chosen = language(form);
     let names = |field| form.tree[field].as_object().into_iter().flat_map(serde_json::Map::keys);
     let prefix = if chosen.is_empty() { String::new() } else { format!("languages.{chosen}.") };
@@ -89,7 +89,7 @@ pub(super) fn fields(form: &DocumentForm<'_>) -> Markup {
 }
 
 /// The subject and text for the form of a step. A shared template is edited on its own page.
-pub(super) fn text_inputs(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn text_inputs(form: &DocumentForm<'_>) -> Html {
     let is_one_text = form.count("blocks") == 1 && form.get("blocks[0].text").is_some();
     html! { @if form.editor.shared_template_notice(&form.file).is_none() {
         (subject(form, "subject"))
@@ -99,7 +99,7 @@ pub(super) fn text_inputs(form: &DocumentForm<'_>) -> Markup {
 }
 
 /// Renders the subject, or both subjects of a test.
-fn subject(form: &DocumentForm<'_>, at: &str) -> Markup {
+fn subject(form: &DocumentForm<'_>, at: &str) -> Html {
     if FieldCodec::Subjects.to_inputs(form.get(at)).is_none() {
         return form.text(FieldCodec::Optional, at, "Subject");
     }
@@ -113,7 +113,7 @@ fn subject(form: &DocumentForm<'_>, at: &str) -> Markup {
 }
 
 /// The bodies of a template without blocks.
-fn source(form: &DocumentForm<'_>, prefix: &str) -> Markup {
+fn source(form: &DocumentForm<'_>, prefix: &str) -> Html {
     let design = ["html", "mjml"].into_iter().find(|field| form.get(&format!("{prefix}{field}")).is_some());
     html! {
         (form.text_area(FieldCodec::Required, &format!("{prefix}text"), "Text"))
@@ -130,7 +130,7 @@ fn source(form: &DocumentForm<'_>, prefix: &str) -> Markup {
 }
 
 /// Renders the choice of what to track, for the value at `at`.
-pub(super) fn tracking(form: &DocumentForm<'_>, at: &str) -> Markup {
+pub(super) fn tracking(form: &DocumentForm<'_>, at: &str) -> Html {
     let draft = &form.editor.draft;
     let known =
         [&form.tree[at], &draft.defaults.brand["track_new_emails"]].map(|tracking| tracking["consent"].as_str());
@@ -159,7 +159,7 @@ fn language<'f>(form: &DocumentForm<'f>) -> &'f str {
 }
 
 /// Renders the menu of personalisation values. The browser script inserts the chosen one at the cursor.
-pub(super) fn values(form: &DocumentForm<'_>) -> Markup {
+pub(super) fn values(form: &DocumentForm<'_>) -> Html {
     let traits = form
         .editor
         .names

@@ -74,7 +74,7 @@ fn inputs(text: &str) -> Vec<SubmittedField> {
         _ => vec![template::fields(&form)],
     };
     pages.extend((0..form.count("steps")).map(|index| step::fields(&form, index)).chain([editor.yaml()]));
-    pages.iter().flat_map(|page| fields(submitted(&page.0).as_bytes())).collect()
+    pages.iter().flat_map(|page| fields(submitted(&page.clone().into_string()).as_bytes())).collect()
 }
 
 /// What a browser submits, by the rules of the HTML standard. `tests/external/console` does the same in Chromium.

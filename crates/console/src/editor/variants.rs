@@ -2,7 +2,7 @@
 
 use baton_journey::text::edit::{self, NotEditableError};
 use baton_journey::text::path::DocumentPath;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::broadcast::{is_broadcast, messages, template};
@@ -20,7 +20,7 @@ const A: usize = 1;
 const B: usize = 3;
 
 /// Renders the choice of the variant to edit, and the buttons that change the test.
-pub(super) fn controls(form: &DocumentForm<'_>, selected: Option<usize>) -> Markup {
+pub(super) fn controls(form: &DocumentForm<'_>, selected: Option<usize>) -> Html {
     let steps = graph::steps(&form.tree);
     let kinds: Vec<_> = steps.iter().map(graph::kind).collect();
     html! { div.acts {

@@ -4,7 +4,7 @@
 use axum::http::StatusCode;
 use baton_model::access::{Principal, Role};
 use baton_wire::pb::admin::v1 as admin;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection, PageResponse};
 use crate::actions::FormAction;
@@ -62,7 +62,7 @@ async fn create_key(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<admin::I
 
 async fn page(
     context: PageContext<'_>,
-    notice: &Markup,
+    notice: &Html,
     rejected: Option<RejectedForm<'_>>,
 ) -> Result<ConsolePage, ConsoleError> {
     let visitor = context.visitor;
@@ -95,7 +95,7 @@ async fn page(
 }
 
 /// Even an unsecured cluster lets only an administrator manage keys, because they outlast securing it.
-fn without_login(context: PageContext<'_>) -> Markup {
+fn without_login(context: PageContext<'_>) -> Html {
     html! { div.with-side {
         section.sheet.fields {
             h2 { "Colleagues need no key yet" }
@@ -113,7 +113,7 @@ fn without_login(context: PageContext<'_>) -> Markup {
     } }
 }
 
-fn secret(issued: &admin::IssuedKey) -> Markup {
+fn secret(issued: &admin::IssuedKey) -> Html {
     html! { section.sheet.fields role="status" {
         h2 { "The key for " bdi { (issued.key.as_ref().map_or("", |key| &key.name)) } }
         p { code #secret { (issued.secret) } }
@@ -124,7 +124,7 @@ fn secret(issued: &admin::IssuedKey) -> Markup {
     } }
 }
 
-fn keys(context: PageContext<'_>, keys: &[admin::Key]) -> Markup {
+fn keys(context: PageContext<'_>, keys: &[admin::Key]) -> Html {
     let is_own = |name: &str| matches!(&context.visitor.principal, Principal::Key(key) if key.name.as_str() == name);
     let time = |at: Option<_>| html! { @if at.is_some() { (TimeFormatter::UTC.date(at)) } @else { "Never" } };
     let terms = html! { p.hint { "Everyone who uses this key loses access at once. This cannot be undone." } };
@@ -142,7 +142,7 @@ fn keys(context: PageContext<'_>, keys: &[admin::Key]) -> Markup {
     table(&["Name", "Roles", "Last used", "Expires"], &rows)
 }
 
-fn new_key_form(context: PageContext<'_>, rejected: Option<&RejectedForm<'_>>) -> Markup {
+fn new_key_form(context: PageContext<'_>, rejected: Option<&RejectedForm<'_>>) -> Html {
     let typed = |name: &str| rejected.map_or("", |rejected| rejected.form.get(name));
     let inputs = html! { div.fields {
         @if let Some(rejected) = rejected { (rejected.problem.alert()) }

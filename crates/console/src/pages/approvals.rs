@@ -2,7 +2,7 @@
 //! conversations.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::{ConsolePage, NavSection};
@@ -60,7 +60,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         .subtitle("Requests from journeys that need a decision."))
 }
 
-fn card(context: PageContext<'_>, approval: &pb::Approval, journeys: &[pb::Definition]) -> Markup {
+fn card(context: PageContext<'_>, approval: &pb::Approval, journeys: &[pb::Definition]) -> Html {
     let shown = object(approval.show.as_ref(), "");
     let candidates = shown.get("candidates").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let inputs = html! {

@@ -2,7 +2,7 @@
 //! the next page.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::{ConsolePage, NavSection};
@@ -46,7 +46,7 @@ pub(crate) async fn count(
     }
 }
 
-fn render_counts(page: &PageUrl, audience: &pb::Audience) -> Markup {
+fn render_counts(page: &PageUrl, audience: &pb::Audience) -> Html {
     let pb::Audience { sent, held, not_sent, kept_out, next_page_token, searched_shards, shard_count, .. } = audience;
     let outcomes = [
         (sent, "would get it now", "good"),
@@ -84,7 +84,7 @@ fn render_counts(page: &PageUrl, audience: &pb::Audience) -> Markup {
 }
 
 /// Warns about values that customers lack, shared addresses and too few codes. `number` formats a count.
-pub(crate) fn warnings(audience: &pb::Audience, number: impl Fn(u64) -> String) -> Markup {
+pub(crate) fn warnings(audience: &pb::Audience, number: impl Fn(u64) -> String) -> Html {
     let examples =
         |count: &pb::Count| html! { ul.some { @for id in &count.customer_ids { li { (customer_link(id, "")) } } } };
     html! {

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::journey::sending;
@@ -13,7 +13,7 @@ use crate::components::campaigns::{RESULT_COLUMNS, day_and_audience, result_cell
 use crate::components::scan::table_with_numbers;
 use crate::page_url::PageUrl;
 
-pub(super) async fn table(api: &ConsoleApi, journeys: &[pb::Definition]) -> Result<Markup, Status> {
+pub(super) async fn table(api: &ConsoleApi, journeys: &[pb::Definition]) -> Result<Html, Status> {
     let mut client = api.broadcasts();
     let (listed, segments) =
         futures::try_join!(client.list(pb::ListBroadcastsRequest::default()), api.documents("Segment"))?;

@@ -5,7 +5,7 @@ mod operations;
 
 use baton_model::number::format_duration;
 use baton_wire::pb::admin::v1 as admin;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::api::with_timeout;
@@ -72,7 +72,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     Ok(ConsolePage { subtitle: about, ..ConsolePage::new(NavSection::Cluster, "Cluster", body).live() })
 }
 
-fn node(node: &admin::Node, shards: &[admin::Shard], moving: &[&admin::Operation]) -> Markup {
+fn node(node: &admin::Node, shards: &[admin::Shard], moving: &[&admin::Operation]) -> Html {
     let role = |shard: &admin::Shard| match shard.replicas.contains(&node.id) {
         _ if shard.leader == node.id => Some(LEADER),
         _ if moving.iter().any(|operation| (operation.shard, operation.to) == (shard.id, node.id)) => Some(JOINING),

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use baton_files::{FileOptions, InputFile, read_codes};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
@@ -64,7 +64,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     Ok(ConsolePage::new(NavSection::Codes, "Codes", body).subtitle("Each code goes to only one customer."))
 }
 
-fn upload_form(visitor: &ConsoleVisitor, pools: &[pb::CodePool]) -> Markup {
+fn upload_form(visitor: &ConsoleVisitor, pools: &[pb::CodePool]) -> Html {
     html! { form.fields method="post" action=(PageUrl::new("codes")) enctype="multipart/form-data" {
         input type="hidden" name="token" value=(visitor.csrf_token());
         label { "Pool, new or existing" input name="pool" list="pool-ids" required maxlength="64" placeholder="spring" autocomplete="off"; }

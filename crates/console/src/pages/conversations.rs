@@ -6,7 +6,7 @@ mod thread;
 use baton_model::conversation::AgentAction;
 use baton_model::number::format_duration;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection, PageResponse};
 use crate::actions::FormAction;
@@ -81,7 +81,7 @@ pub(super) async fn show(
     Ok(ConsolePage { tabs, ..ConsolePage::new(NavSection::Conversations, "Conversations", body).live() })
 }
 
-fn queue(listed: &pb::ListConversationsResponse, here: &PageUrl, current: &str) -> Markup {
+fn queue(listed: &pb::ListConversationsResponse, here: &PageUrl, current: &str) -> Html {
     let minutes = |one: &pb::Conversation| {
         listed.time.unwrap_or_default().seconds.abs_diff(one.state_time.unwrap_or_default().seconds) / 60
     };
@@ -108,7 +108,7 @@ fn queue(listed: &pb::ListConversationsResponse, here: &PageUrl, current: &str) 
     }
 }
 
-fn labels(labels: &[String]) -> Markup {
+fn labels(labels: &[String]) -> Html {
     html! { @for label in labels { span.pill { bdi { (label) } } " " } }
 }
 

@@ -6,7 +6,7 @@ pub(super) mod sidebar;
 mod timeline;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
@@ -95,7 +95,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 }
 
 /// One of a customer's tabs.
-fn tab_page(page: &PageUrl, customer: &pb::Customer, body: Markup) -> ConsolePage {
+fn tab_page(page: &PageUrl, customer: &pb::Customer, body: Html) -> ConsolePage {
     let id = page.get("id");
     let clock = TimeFormatter::for_customer(customer);
     let is_contact = page.page == "contact";
@@ -109,7 +109,7 @@ fn tab_page(page: &PageUrl, customer: &pb::Customer, body: Markup) -> ConsolePag
 }
 
 /// Renders a notice if the customer is paused, or parked after repeated processing failures.
-fn suspension_notice(context: PageContext<'_>, customer: &pb::Customer, clock: &TimeFormatter) -> Markup {
+fn suspension_notice(context: PageContext<'_>, customer: &pb::Customer, clock: &TimeFormatter) -> Html {
     let resume = |label| context.button(FormAction::Resume, &[("customer", &customer.customer_id)], label);
     html! {
         @if let Some(parking) = &customer.parking {

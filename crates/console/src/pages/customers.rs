@@ -10,7 +10,7 @@ pub(crate) mod tagging;
 
 use baton_model::permission::EmailState;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(crate) use self::lookup::find_exact;
 use self::lookup::{Lookup, look_up};
@@ -101,7 +101,7 @@ async fn panel(
     context: PageContext<'_>,
     documents: &[pb::Definition],
     rejected: Option<&RejectedForm<'_>>,
-) -> Result<Markup, ConsoleError> {
+) -> Result<Html, ConsoleError> {
     let content = match (context.page.get("edit"), context.page.get("add")) {
         ("", "") => return Ok(html! {}),
         ("", _) => add::show(context, documents, rejected),
@@ -111,14 +111,14 @@ async fn panel(
 }
 
 /// Renders the top of a panel: its title, and the link that closes it.
-fn panel_heading(page: &PageUrl, title: &str, below: &Markup) -> Markup {
+fn panel_heading(page: &PageUrl, title: &str, below: &Html) -> Html {
     html! { div.apart {
         div { h2 #panel-title { bdi { (title) } } (below) }
         a.close href=(list_url(page)) aria-label="Close" { "×" }
     } }
 }
 
-fn filters(page: &PageUrl, documents: &[pb::Definition]) -> Markup {
+fn filters(page: &PageUrl, documents: &[pb::Definition]) -> Html {
     html! { form.narrow role="search" aria-label="Customers" action=(PageUrl::new("customers")) {
         input type="search" name="text" value=(search_text(page)) placeholder="Name, email or phone" maxlength="200"
             aria-label="Find customers" title="Also an id, an order number, or one trait as in plan=pro";
@@ -159,7 +159,7 @@ impl Counts {
         }
     }
 
-    fn show(&self, documents: &[pb::Definition]) -> Markup {
+    fn show(&self, documents: &[pb::Definition]) -> Html {
         html! { @if let Some(customers) = self.customers { p.soft {
             (number(customers)) (if customers == 1 { " person" } else { " people" })
             @if let Some(members) = self.subscribers {

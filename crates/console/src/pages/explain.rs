@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::customer::describe_decision;
 use super::{ConsolePage, NavSection};
@@ -50,7 +50,7 @@ pub(crate) fn decisions(
     records: &[pb::DecisionRecord],
     documents: &[pb::Definition],
     clock: &TimeFormatter,
-) -> Markup {
+) -> Html {
     let (older, shown) = records.split_at(records.len().saturating_sub(RECORDS_MAX));
     html! {
         @if !shown.is_empty() {

@@ -9,7 +9,7 @@ pub(crate) mod todo;
 mod upcoming;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use self::period::Period;
@@ -122,11 +122,11 @@ impl HomeView {
     }
 }
 
-fn new_broadcast() -> Markup {
+fn new_broadcast() -> Html {
     html! { a.button.primary href=(PageUrl::new("new").with("kind", "Broadcast")) { "New broadcast" } }
 }
 
-fn first_steps(has_documents: bool) -> Markup {
+fn first_steps(has_documents: bool) -> Html {
     html! { div.empty {
         @if has_documents { (no_customers_notice()) }
         @else { h2 { "Nothing is published yet" } p { "The first steps lead you to a newsletter." } }

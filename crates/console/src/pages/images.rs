@@ -3,7 +3,7 @@
 use axum::body::Body;
 use axum::response::{IntoResponse, Redirect, Response};
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
@@ -76,7 +76,7 @@ pub(crate) async fn upload(
 }
 
 /// Surrounds the input for an image's URL, which the script fills in after an upload.
-pub(crate) fn chooser(url_input: &Markup) -> Markup {
+pub(crate) fn chooser(url_input: &Html) -> Html {
     html! {
         div.drop.fields {
             label.scripted { "Upload an image" input type="file" accept=(TYPES) data-image data-bytes-max=(IMAGE_BYTES_MAX) data-too-large=(TOO_LARGE); }

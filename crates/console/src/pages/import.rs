@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::StatusCode;
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{self, IntoResponse, Response};
 use baton_files::contacts::{
     ContactField, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome,
     SkippedRows, SourceRow,
@@ -20,7 +20,7 @@ use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use futures::channel::mpsc::{self, Sender};
 use futures::{StreamExt as _, stream};
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
@@ -93,14 +93,15 @@ pub(crate) async fn submit(
     let page =
         stream::once(page).flat_map(|body| body.unwrap_or_default().into_data_stream()).map(Result::unwrap_or_default);
     let chunks = stream::iter(["\n".to_owned()]).chain(comments).map(Into::into).chain(page);
-    Ok(([("x-accel-buffering", "no")], Html(Body::from_stream(chunks.map(Ok::<_, Infallible>)))).into_response())
+    Ok(([("x-accel-buffering", "no")], response::Html(Body::from_stream(chunks.map(Ok::<_, Infallible>))))
+        .into_response())
 }
 
 async fn process(
     visitor: &ConsoleVisitor,
     UploadForm { form, files }: &UploadForm,
     progress: Sender<String>,
-) -> Result<Markup, ConsoleError> {
+) -> Result<Html, ConsoleError> {
     let mut files: Vec<_> = files.iter().map(|(name, bytes)| InputFile::in_memory(name, bytes.clone())).collect();
     for (file, time) in files.iter_mut().zip(form.get("saved").split(',')) {
         file.saved_at = time.parse().ok();

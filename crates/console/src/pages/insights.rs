@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::proposals::summary;
 use super::{ConsolePage, NavSection};
@@ -119,7 +119,7 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
     Ok(ConsolePage::new(NavSection::Insights, "Insights", body).subtitle(about))
 }
 
-fn totals(pb::Insights { journeys, shared_holdouts, currency, .. }: &pb::Insights) -> Markup {
+fn totals(pb::Insights { journeys, shared_holdouts, currency, .. }: &pb::Insights) -> Html {
     let money = |amount| baton_wire::summary::money(money(amount), currency);
     let sum = |of: fn(&pb::JourneyInsight) -> f64| journeys.iter().map(of).sum::<f64>();
     let measured: Vec<_> =
@@ -155,7 +155,7 @@ fn totals(pb::Insights { journeys, shared_holdouts, currency, .. }: &pb::Insight
 }
 
 /// Renders a budget, with a forecast that assumes that spending continues at the same rate.
-fn budget(budget: &pb::BudgetUse, insights: &pb::Insights) -> Markup {
+fn budget(budget: &pb::BudgetUse, insights: &pb::Insights) -> Html {
     let now = insights.time.unwrap_or_default().seconds;
     let start = budget.start_time.unwrap_or_default();
     let elapsed = to_f64((now - start.seconds).unsigned_abs().max(1));
@@ -176,7 +176,7 @@ fn budget(budget: &pb::BudgetUse, insights: &pb::Insights) -> Markup {
     } }
 }
 
-fn channels(channels: &[pb::ChannelInsight], currency: &str) -> Markup {
+fn channels(channels: &[pb::ChannelInsight], currency: &str) -> Html {
     let rows = html! { @for channel in channels { tr {
         td { bdi { (channel.channel) } }
         td.num { (number(channel.sent)) }
@@ -190,7 +190,7 @@ fn channels(channels: &[pb::ChannelInsight], currency: &str) -> Markup {
 }
 
 /// Renders the months, each with a link to its own statistics.
-fn months(page: &PageUrl, insights: &pb::Insights) -> Markup {
+fn months(page: &PageUrl, insights: &pb::Insights) -> Html {
     let link = |month: &str| {
         let first: jiff::civil::Date = format!("{month}-01").parse().ok()?;
         let kept = PageUrl::new("insights").with("credit", page.get("credit")).with("segment", page.get("segment"));
@@ -205,7 +205,7 @@ fn months(page: &PageUrl, insights: &pb::Insights) -> Markup {
 }
 
 /// Renders the chart of seven-day periods, the last of which ends now.
-fn weeks(insights: &pb::Insights, days: u32) -> Markup {
+fn weeks(insights: &pb::Insights, days: u32) -> Html {
     let count = i64::from(if days == 0 { WEEKS_MAX } else { days.div_ceil(7).min(WEEKS_MAX) });
     let now = insights.time.unwrap_or_default();
     let clock = TimeFormatter::in_zone(&insights.zone);

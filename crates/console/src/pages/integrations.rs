@@ -2,7 +2,7 @@
 
 use baton_model::number::format_duration;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::components::clock::TimeFormatter;
@@ -58,13 +58,13 @@ pub(super) async fn show(PageContext { visitor, .. }: PageContext<'_>) -> Result
         .live())
 }
 
-fn incomplete(missing_nodes: usize) -> Markup {
+fn incomplete(missing_nodes: usize) -> Html {
     html! { @if missing_nodes > 0 {
         p.note.wait { (count_with_noun(missing_nodes as u64, "node")) " did not respond, so the counts are incomplete." }
     } }
 }
 
-fn provider(provider: &pb::ProviderStatus) -> Markup {
+fn provider(provider: &pb::ProviderStatus) -> Html {
     let queue = if provider.waiting == 0 {
         "queued".to_owned()
     } else {
@@ -97,7 +97,7 @@ fn provider(provider: &pb::ProviderStatus) -> Markup {
     } }
 }
 
-fn source(source: &pb::SourceStatus) -> Markup {
+fn source(source: &pb::SourceStatus) -> Html {
     let lag =
         source.partitions.iter().filter_map(|partition| partition.end_offset?.checked_sub(partition.next_offset)).sum();
     let failures = source.set_aside + source.refused;
@@ -115,7 +115,7 @@ fn source(source: &pb::SourceStatus) -> Markup {
     } }
 }
 
-fn sync(sync: &pb::SyncStatus) -> Markup {
+fn sync(sync: &pb::SyncStatus) -> Html {
     let lag = if sync.lag_seconds == 0 { "none".to_owned() } else { format_duration(sync.lag_seconds) };
     html! { article.sheet.fields {
         div.apart {
@@ -137,7 +137,7 @@ fn sync(sync: &pb::SyncStatus) -> Markup {
     } }
 }
 
-fn state(is_failing: bool, all: u64, failures: u64) -> Markup {
+fn state(is_failing: bool, all: u64, failures: u64) -> Html {
     html! {
         @if is_failing { span.pill.bad { "failing" } }
         @else if all == 0 { span.pill { "idle" } }

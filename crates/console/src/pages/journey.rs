@@ -9,7 +9,7 @@ mod sign_up;
 mod step;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::publish::PUBLISH_TIMEOUT;
 use super::{ConsolePage, NavSection, report};
@@ -188,7 +188,7 @@ pub(crate) async fn perform(visitor: &ConsoleVisitor, form: &PageUrl, action: Fo
     Ok(())
 }
 
-pub(super) fn state(journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> Markup {
+pub(super) fn state(journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> Html {
     if let Some(broadcast) = sending {
         return sending::pill(broadcast);
     }
@@ -214,7 +214,7 @@ pub(super) fn variants(journey: &pb::Journey) -> impl Iterator<Item = (String, S
     })
 }
 
-fn render_controls(context: PageContext<'_>, journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> Markup {
+fn render_controls(context: PageContext<'_>, journey: &pb::Journey, sending: Option<&pb::Broadcast>) -> Html {
     let scope = format!("journey {}", journey.id);
     let about = [("id", scope.as_str())];
     html! {
@@ -243,7 +243,7 @@ fn render_controls(context: PageContext<'_>, journey: &pb::Journey, sending: Opt
     }
 }
 
-pub(super) fn duplicate(context: PageContext<'_>, journey: &pb::Journey) -> Markup {
+pub(super) fn duplicate(context: PageContext<'_>, journey: &pb::Journey) -> Html {
     let name = html! { label { "Name of the copy" input name="name" required maxlength=(NAME_CHARS_MAX); } };
     context.confirmed(
         FormAction::CreateDraft,
@@ -253,7 +253,7 @@ pub(super) fn duplicate(context: PageContext<'_>, journey: &pb::Journey) -> Mark
     )
 }
 
-pub(super) fn archive_or_restore(context: PageContext<'_>, journey: &pb::Journey) -> Markup {
+pub(super) fn archive_or_restore(context: PageContext<'_>, journey: &pb::Journey) -> Html {
     if journey.state == "deleted" {
         return context.button(FormAction::CreateDraft, &[("journey", &journey.id)], "Restore as a draft");
     }
@@ -271,7 +271,7 @@ fn kind(journey: &pb::Journey) -> &'static str {
     if journey.is_broadcast { "Broadcast" } else { "Journey" }
 }
 
-fn filters(page: &PageUrl, journey: &pb::Journey) -> Markup {
+fn filters(page: &PageUrl, journey: &pb::Journey) -> Html {
     let versions: Vec<_> = journey.versions.iter().map(|one| one.version.to_string()).collect();
     let variants: Vec<_> = variants(journey).map(|(name, ..)| name).collect();
     html! { form.filters action=(PageUrl::new("journey")) {
@@ -283,7 +283,7 @@ fn filters(page: &PageUrl, journey: &pb::Journey) -> Markup {
     } }
 }
 
-fn headline_stats(view: &JourneyView<'_>, experiments: &[pb::Experiment]) -> Markup {
+fn headline_stats(view: &JourneyView<'_>, experiments: &[pb::Experiment]) -> Html {
     let all = view.step_stats("");
     let stuck = view.total(|row| row.stuck);
     let queued = view.total(|row| row.queued);
@@ -307,7 +307,7 @@ fn headline_stats(view: &JourneyView<'_>, experiments: &[pb::Experiment]) -> Mar
 }
 
 /// Renders the detail panel for the whole journey, which is shown while no step is selected.
-fn journey_summary(view: &JourneyView<'_>, by_day: &pb::StatsResponse, days: u32) -> Markup {
+fn journey_summary(view: &JourneyView<'_>, by_day: &pb::StatsResponse, days: u32) -> Html {
     let id = &view.journey.id;
     let axis = TimeAxis::days(by_day, days);
     let all = |field: fn(&pb::Figures) -> &Vec<pb::Count>| sum_by_name(view.rows.iter().flat_map(field));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::journey::state;
 use super::{ConsolePage, NavSection, broadcasts, library, proposals};
@@ -66,7 +66,7 @@ async fn table(
     mut listed: Vec<pb::Journey>,
     totals: &BTreeMap<&String, &pb::Figures>,
     documents: &[pb::Definition],
-) -> Markup {
+) -> Html {
     if listed.is_empty() {
         return library::empty("Journey");
     }
@@ -106,7 +106,7 @@ async fn table(
 
 /// Renders users' open proposals that change one of the listed journeys, or whose title names `kind`, as proposals from
 /// the editor do.
-async fn pending_proposals(api: &ConsoleApi, kind: &str, listed: &[pb::Journey]) -> Markup {
+async fn pending_proposals(api: &ConsoleApi, kind: &str, listed: &[pb::Journey]) -> Html {
     let mut open = api.open_proposals(PROPOSALS_WAIT_MAX).await.unwrap_or_default();
     let of_kind = format!(" the {} ", kind.to_lowercase());
     let is_listed = |name: &String| listed.iter().any(|journey| name.strip_prefix("Journey/") == Some(&journey.id));

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use baton_wire::pb::v1 as pb;
 use baton_wire::summary::model_state;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::journey::experiments;
 use super::publish::PUBLISH_TIMEOUT;
@@ -52,7 +52,7 @@ pub(crate) async fn perform(visitor: &ConsoleVisitor, form: &PageUrl, action: Fo
     if result == "too_little_data" { Err(ConsoleError::new(StatusCode::CONFLICT, &detail)) } else { Ok(()) }
 }
 
-fn describe(context: PageContext<'_>, model: &pb::Model) -> Markup {
+fn describe(context: PageContext<'_>, model: &pb::Model) -> Html {
     html! {
         div.apart {
             h2 {
@@ -85,7 +85,7 @@ fn percent(share: f64) -> String {
     format!("{} %", decimal(100.0 * share, 1))
 }
 
-fn weights(all: &[pb::VariantWeight]) -> Markup {
+fn weights(all: &[pb::VariantWeight]) -> Html {
     let others = if all.iter().any(|it| !it.segment.is_empty()) { "Other customers" } else { "All" };
     let rows = html! { @for it in all { tr {
         td { bdi { (if it.segment.is_empty() { others } else { &it.segment }) } }
@@ -103,7 +103,7 @@ fn weights(all: &[pb::VariantWeight]) -> Markup {
     }
 }
 
-fn engagement(model: &pb::Model) -> Markup {
+fn engagement(model: &pb::Model) -> Html {
     let (busiest, most) =
         model.hours.iter().copied().enumerate().max_by(|one, other| one.1.total_cmp(&other.1)).unwrap_or_default();
     let mut channels: Vec<_> = model.channels.iter().collect();
@@ -123,7 +123,7 @@ fn engagement(model: &pb::Model) -> Markup {
     }
 }
 
-fn signals(all: &[pb::SignalPoints]) -> Markup {
+fn signals(all: &[pb::SignalPoints]) -> Html {
     let rows = html! { @for it in all { tr { td { bdi { (it.name) } } td.num { (format!("{:+}", it.points)) } } } };
     html! {
         (table_with_numbers(&["Signal", "Points"], 1..2, &rows))
@@ -131,7 +131,7 @@ fn signals(all: &[pb::SignalPoints]) -> Markup {
     }
 }
 
-fn quality(all: &[pb::FitQuality]) -> Markup {
+fn quality(all: &[pb::FitQuality]) -> Html {
     let rows = html! { @for it in all { tr {
         td { (it.metric) }
         td.num { b { (decimal(it.fit, 3)) } }
@@ -144,7 +144,7 @@ fn quality(all: &[pb::FitQuality]) -> Markup {
     }
 }
 
-fn history(context: PageContext<'_>, model: &pb::Model) -> Markup {
+fn history(context: PageContext<'_>, model: &pb::Model) -> Html {
     let rows = html! { @for (index, fit) in model.fits.iter().enumerate() { tr {
         td { "Fit " (fit.number) }
         td { (TimeFormatter::UTC.full(fit.publish_time)) }

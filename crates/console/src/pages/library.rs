@@ -1,7 +1,7 @@
 //! The lists of templates, segments, and policies and topics; and what all lists of documents have in common.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 use super::publish::PUBLISH_TIMEOUT;
@@ -11,7 +11,7 @@ use crate::api::{ConsoleApi, display_name, with_timeout};
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::scan::table;
-use crate::components::text::count_with_noun;
+use crate::components::text::{count_with_noun, is_blank};
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 use crate::visitor::ConsoleVisitor;
@@ -50,11 +50,11 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     Ok(page(
         visitor,
         kind,
-        html! { (drafts) div.sheet { @if rows.0.is_empty() { (empty(kind)) } @else { (table(&["Name", column, "Published"], &rows)) } } },
+        html! { (drafts) div.sheet { @if is_blank(&rows) { (empty(kind)) } @else { (table(&["Name", column, "Published"], &rows)) } } },
     ))
 }
 
-fn delete_form(context: PageContext<'_>, segment: &str) -> Markup {
+fn delete_form(context: PageContext<'_>, segment: &str) -> Html {
     let terms =
         html! { p.hint { "Its customers stay. A segment cannot be deleted while something published uses it." } };
     context.confirmed(FormAction::DeleteSegment, &[("id", segment)], "Delete", &terms)
@@ -78,7 +78,7 @@ pub(crate) async fn delete_segment(visitor: &ConsoleVisitor, id: &str) -> Result
 }
 
 /// A list, with the button that adds to it.
-pub(super) fn page(visitor: &ConsoleVisitor, kind: &str, body: Markup) -> ConsolePage {
+pub(super) fn page(visitor: &ConsoleVisitor, kind: &str, body: Html) -> ConsolePage {
     let section = NavSection::for_kind(kind);
     let actions = html! { @if visitor.may_call(FormAction::CreateDraft.method()) {
         @if section == NavSection::Policies { @for kind in ["Topic", "Purpose", "Channel", "Policy"] {
@@ -91,7 +91,7 @@ pub(super) fn page(visitor: &ConsoleVisitor, kind: &str, body: Markup) -> Consol
     ConsolePage { actions, ..ConsolePage::new(section, section.label().unwrap_or_default(), body) }
 }
 
-pub(super) fn empty(kind: &str) -> Markup {
+pub(super) fn empty(kind: &str) -> Html {
     html! {
         div.empty {
             h2 { "No " (NavSection::for_kind(kind).label().unwrap_or_default().to_lowercase()) " yet" }
@@ -101,7 +101,7 @@ pub(super) fn empty(kind: &str) -> Markup {
 }
 
 /// Renders the drafts of a section, if the user may see them.
-pub(super) async fn drafts(visitor: &ConsoleVisitor, section: NavSection) -> Markup {
+pub(super) async fn drafts(visitor: &ConsoleVisitor, section: NavSection) -> Html {
     if !visitor.may_call(FormAction::CreateDraft.method()) {
         return html! {};
     }
@@ -123,7 +123,7 @@ pub(super) async fn drafts(visitor: &ConsoleVisitor, section: NavSection) -> Mar
             }
         }
     };
-    html! { @if !rows.0.is_empty() { section #drafts.sheet { h2 { "Drafts" } (rows) } } }
+    html! { @if !is_blank(&rows) { section #drafts.sheet { h2 { "Drafts" } (rows) } } }
 }
 
 /// The templates among `documents`, without the messages that belong to a campaign and are edited there.
@@ -148,7 +148,7 @@ pub(crate) fn is_named_for(id: &str, journey: &str) -> bool {
 }
 
 /// The published documents that refer to a segment or a template.
-pub(crate) async fn used_by(api: &ConsoleApi, name: &str) -> Result<Markup, Status> {
+pub(crate) async fn used_by(api: &ConsoleApi, name: &str) -> Result<Html, Status> {
     let users = api.dependents(name).await?;
     Ok(html! { section #users.sheet {
         h2 { "Used by" }

@@ -3,7 +3,7 @@
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::explain::decisions;
@@ -68,7 +68,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     Ok(ConsolePage { subtitle: about, is_live: true, ..ConsolePage::new(NavSection::Messages, &title, body) })
 }
 
-fn action_forms(context: PageContext<'_>, message: &pb::Message, others: &[pb::Message]) -> Markup {
+fn action_forms(context: PageContext<'_>, message: &pb::Message, others: &[pb::Message]) -> Html {
     // The request id changes only once there is a newer resend, so a second click sends nothing.
     let request = format!(
         "console after {}",
@@ -98,7 +98,7 @@ fn action_forms(context: PageContext<'_>, message: &pb::Message, others: &[pb::M
     }
 }
 
-fn text(page: &PageUrl, content: Result<&pb::MessageContent, &Status>) -> Markup {
+fn text(page: &PageUrl, content: Result<&pb::MessageContent, &Status>) -> Html {
     let content = match content {
         Ok(content) => content,
         Err(status) => {
@@ -133,7 +133,7 @@ fn render_details(
     others: &[pb::Message],
     documents: &[pb::Definition],
     clock: &TimeFormatter,
-) -> Markup {
+) -> Html {
     let times = [
         ("decided", message.decide_time),
         ("delivered", message.deliver_time),

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::tz::Offset;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::{ConsolePage, NavSection, retry_all};
@@ -103,8 +103,8 @@ async fn search_all_customers(
     context: PageContext<'_>,
     search: pb::MessageSearch,
     documents: &[pb::Definition],
-    nothing: &Markup,
-) -> Result<Markup, ConsoleError> {
+    nothing: &Html,
+) -> Result<Html, ConsoleError> {
     let page = context.page;
     let is_sorted = search.newest;
     let before =
@@ -153,7 +153,7 @@ fn next_page_url(page: &PageUrl, message: &pb::Message) -> PageUrl {
         .with("below", &message.id)
 }
 
-fn row(context: PageContext<'_>, message: &pb::Message, name: &str, documents: &[pb::Definition]) -> Markup {
+fn row(context: PageContext<'_>, message: &pb::Message, name: &str, documents: &[pb::Definition]) -> Html {
     let about = [("customer", message.customer_id.as_str()), ("id", &message.id)];
     html! {
         tr data-earlier=(next_page_url(context.page, message)) {

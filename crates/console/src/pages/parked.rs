@@ -1,7 +1,7 @@
 //! Lists the parked customers, whose processing is suspended because several of their decisions failed.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
@@ -41,7 +41,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 }
 
 /// Wraps `body` as one of the tabs of the "Failures" section.
-pub(super) fn failures(page: &PageUrl, body: Markup) -> ConsolePage {
+pub(super) fn failures(page: &PageUrl, body: Html) -> ConsolePage {
     let tabs = [("Failed deliveries", "dead"), ("Render errors", "unrendered"), ("Parked customers", "parked")]
         .map(|(label, name)| (label, PageUrl::new(name), page.page == name));
     ConsolePage { tabs: frame::tabs(tabs), ..ConsolePage::new(NavSection::Failures, "Failures", body) }

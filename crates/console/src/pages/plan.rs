@@ -3,7 +3,7 @@
 
 use baton_model::number::format_duration;
 use baton_wire::pb::admin::v1 as admin;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
@@ -26,7 +26,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     ))
 }
 
-fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Markup {
+fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Html {
     let change = |[now, after]: [String; 2]| html! { td.num { (now) @if after != now { " → " b { (after) } } } };
     let rows = html! {
         @for node in &plan.nodes {

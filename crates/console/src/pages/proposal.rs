@@ -3,7 +3,7 @@
 use baton_model::diagnostic::DiagnosticCode;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{APPROVED, OPEN, OUTDATED, is_fit};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::journey::experiments;
 use super::proposals::{address, state};
@@ -88,7 +88,7 @@ fn is_editable(proposal: &pb::Proposal) -> bool {
     !proposal.is_note && !is_fit(proposal)
 }
 
-fn document(name: &str) -> Markup {
+fn document(name: &str) -> Html {
     let (kind, id) = name.split_once('/').unwrap_or_default();
     let target = match kind {
         "Journey" => PageUrl::journey(id),
@@ -98,7 +98,7 @@ fn document(name: &str) -> Markup {
     html! { a href=(target) { bdi { (name) } } }
 }
 
-fn headline_stats(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
+fn headline_stats(proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Html {
     let gain = proposal.finding.as_ref().and_then(|finding| finding.monthly_gain);
     let mut all = Vec::new();
     all.extend(gain.map(|it| {
@@ -117,7 +117,7 @@ fn results(
     insights: &[pb::JourneyInsight],
     of_journeys: &[pb::JourneyExperiment],
     documents: &[pb::Definition],
-) -> Markup {
+) -> Html {
     html! {
         @for (journey, experiment) in of_journeys.iter().filter_map(|it| Some((&it.journey, it.experiment.as_ref()?))) { div.item {
             p { b { bdi { (journey) } " · " (experiments::title(experiment)) } }
@@ -129,7 +129,7 @@ fn results(
 }
 
 /// The interval of an arm's lift on a line that includes "no effect". The table below it has the same numbers.
-fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Markup {
+fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Html {
     let by_value = experiment.outcome == "value";
     let lift = match &arm.verdict {
         Some(verdict) => verdict.net_lift.zip(verdict.net_margin).or(verdict.lift.zip(verdict.margin)),
@@ -156,7 +156,7 @@ fn lift(experiment: &pb::Experiment, arm: &pb::ExperimentArm) -> Markup {
     } }
 }
 
-fn review(context: PageContext<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Markup {
+fn review(context: PageContext<'_>, proposal: &pb::Proposal, details: &pb::ProposalDetails) -> Html {
     let id = proposal.number.to_string();
     let is_open = proposal.state == OPEN;
     let can_approve = is_open && !proposal.is_note && details.errors.is_empty();
@@ -191,7 +191,7 @@ fn review(context: PageContext<'_>, proposal: &pb::Proposal, details: &pb::Propo
     }
 }
 
-fn activity(proposal: &pb::Proposal) -> Markup {
+fn activity(proposal: &pb::Proposal) -> Html {
     html! {
         p.item { b { bdi { (proposal.author) } } " made it" br; span.soft { (TimeFormatter::UTC.full(proposal.create_time)) } }
         @if !proposal.reviewer.is_empty() { p.item {

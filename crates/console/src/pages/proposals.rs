@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{APPROVED, OPEN, OUTDATED};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
@@ -36,7 +36,7 @@ pub(super) fn address(number: u64) -> PageUrl {
 }
 
 /// A proposal in a list.
-pub(super) fn summary(proposal: &pb::Proposal) -> Markup {
+pub(super) fn summary(proposal: &pb::Proposal) -> Html {
     let gain = proposal.finding.as_ref().and_then(|finding| finding.monthly_gain).filter(|_| proposal.state == OPEN);
     html! { div.item.apart {
         p {
@@ -47,7 +47,7 @@ pub(super) fn summary(proposal: &pb::Proposal) -> Markup {
     } }
 }
 
-pub(super) fn state(proposal: &pb::Proposal) -> Markup {
+pub(super) fn state(proposal: &pb::Proposal) -> Html {
     let (tone, words) = match proposal.state.as_str() {
         OPEN if proposal.is_note => ("now", "Note"),
         OPEN => ("wait", "Needs review"),

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Code;
 
 use super::{ConsolePage, NavSection, PageResponse};
@@ -103,7 +103,7 @@ pub(crate) async fn submit(context: PageContext<'_>, form: &PageUrl) -> Result<P
     ))
 }
 
-fn published(all: &[pb::Definition], page: &PageUrl) -> Markup {
+fn published(all: &[pb::Definition], page: &PageUrl) -> Html {
     html! { section.sheet {
         h2 { "Published" }
         @if all.is_empty() { p.soft { "Nothing yet. The " code { "journeys/" } " directory contains examples." } }

@@ -9,7 +9,7 @@ mod tiles;
 mod unsent;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use self::email::MessagePreview;
 use super::journey::{archive_or_restore, chosen_variant, duplicate, experiments, sending, state, variants};
@@ -19,7 +19,7 @@ use crate::components::campaigns::time_of_day;
 use crate::components::clock::TimeFormatter;
 use crate::components::forms::PageContext;
 use crate::components::stats::{counts, reasons};
-use crate::components::text::{count_with_noun, number, prose};
+use crate::components::text::{count_with_noun, is_blank, number, prose};
 use crate::error::ConsoleError;
 use crate::frame;
 use crate::page_url::PageUrl;
@@ -111,7 +111,7 @@ pub(super) fn has_further_steps(journey: &pb::Journey) -> bool {
 }
 
 /// Renders the tabs of a broadcast, and none for another journey.
-pub(super) fn tabs(journey: &pb::Journey, shows_steps: bool) -> Markup {
+pub(super) fn tabs(journey: &pb::Journey, shows_steps: bool) -> Html {
     if !journey.is_broadcast {
         return html! {};
     }
@@ -127,7 +127,7 @@ pub(super) fn tabs(journey: &pb::Journey, shows_steps: bool) -> Markup {
 }
 
 /// Says who got the broadcast and when, or when it goes out.
-fn headline(view: &ReportView<'_>, segments: &[pb::Definition]) -> Markup {
+fn headline(view: &ReportView<'_>, segments: &[pb::Definition]) -> Html {
     let ReportView { report, broadcast, figures, noun } = view;
     let waiting = figures.waiting.saturating_sub(figures.dead);
     let unreached = figures.unknown + unsent::total(figures);
@@ -165,8 +165,8 @@ fn headline(view: &ReportView<'_>, segments: &[pb::Definition]) -> Markup {
     } }
 }
 
-fn variant_switch(journey: &pb::Journey, page: &PageUrl) -> Markup {
-    let link = |name: &str, label: Markup| {
+fn variant_switch(journey: &pb::Journey, page: &PageUrl) -> Html {
+    let link = |name: &str, label: Html| {
         let address = PageUrl::journey(&journey.id).with("variant", name);
         html! { a href=(address) aria-current=[(page.get("variant") == name).then_some("true")] { (label) } }
     };
@@ -177,7 +177,7 @@ fn variant_switch(journey: &pb::Journey, page: &PageUrl) -> Markup {
 }
 
 /// Renders the opens and the clicks, or says why there are none. `step` is the message step, while it is published.
-fn reactions(view: &ReportView<'_>, preview: Option<&MessagePreview>, step: Option<&pb::JourneyStep>) -> Markup {
+fn reactions(view: &ReportView<'_>, preview: Option<&MessagePreview>, step: Option<&pb::JourneyStep>) -> Html {
     let panels = html! { (opens::render(view)) (links::render(view, preview)) };
     let audience =
         |step: &pb::JourneyStep| PageUrl::new("audience").with("journey", &view.broadcast.id).with("step", &step.id);
@@ -187,7 +187,7 @@ fn reactions(view: &ReportView<'_>, preview: Option<&MessagePreview>, step: Opti
                 h2 { "Nothing has been sent" }
                 @if let Some(step) = step { p { a href=(audience(step)) { "Who would get this?" } } }
             }
-        } @else if panels.0.is_empty() {
+        } @else if is_blank(&panels) {
             div.empty {
                 h2 { "Opens and clicks were not tracked" }
                 @if view.noun == "email" { p { "Turn on tracking in the next email to see them here." } }

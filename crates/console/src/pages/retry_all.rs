@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::time::Instant;
 use tonic::Code;
 
@@ -24,7 +24,7 @@ const WORK_MAX: Duration = Duration::from_secs(30);
 const PAGE_SIZE: i32 = 32;
 
 /// The button for the messages in `state` that match the page's filters.
-pub(super) fn form(context: PageContext<'_>, state: &str) -> Markup {
+pub(super) fn form(context: PageContext<'_>, state: &str) -> Html {
     let about = [("state", state), ("journey", context.page.get("journey")), ("channel", context.page.get("channel"))];
     let terms =
         html! { p.soft { "Retries every message that matches these filters. Opt-outs and policies apply again." } };

@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::SignedDuration;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 
 use super::{ConsolePage, NavSection, images};
@@ -58,7 +58,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let topic = api.document_json("Topic", save::TOPIC).await.unwrap_or_default();
     let brand = api.document_json("Brand", "default").await.unwrap_or_default();
     let settings = api.cluster().get_settings(admin::GetSettingsRequest {}).await?.into_inner();
-    let form = |step, inputs: Markup| {
+    let form = |step, inputs: Html| {
         let inputs = html! { div.fields { (inputs) p { button.primary { "Save and continue" } } } };
         context.form(FormAction::SetUp, &[("step", step), ("version", &version)], &inputs)
     };
@@ -135,7 +135,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     Ok(ConsolePage { actions, ..ConsolePage::new(NavSection::Overview, "Send your first newsletter", body) })
 }
 
-fn notes(delivery: &pb::ListProvidersResponse) -> Markup {
+fn notes(delivery: &pb::ListProvidersResponse) -> Html {
     let provider =
         delivery.providers.iter().find(|provider| provider.channels.iter().any(|channel| channel == save::CHANNEL));
     html! {
@@ -154,7 +154,7 @@ fn notes(delivery: &pb::ListProvidersResponse) -> Markup {
     }
 }
 
-fn list(topic: &Value) -> Markup {
+fn list(topic: &Value) -> Html {
     html! {
         div.row {
             label { "Name of the list" input name="name" value=[topic["name"].as_str()] required maxlength="100"; }
@@ -164,7 +164,7 @@ fn list(topic: &Value) -> Markup {
     }
 }
 
-fn sender(brand: &Value) -> Markup {
+fn sender(brand: &Value) -> Html {
     let name = brand["sender_name"].as_str().or(brand["name"].as_str());
     html! {
         div.row {
@@ -179,7 +179,7 @@ fn sender(brand: &Value) -> Markup {
     }
 }
 
-fn appearance(brand: &Value) -> Markup {
+fn appearance(brand: &Value) -> Html {
     let usual = baton_model::brand::Brand::default().palette();
     html! {
         label { "Company name" input name="name" value=[brand["name"].as_str()] required maxlength="100"; }

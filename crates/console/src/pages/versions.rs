@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 use super::{ConsolePage, NavSection};
@@ -96,7 +96,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
 }
 
 /// The latest publishes of a document and of its templates, each of which can be restored.
-async fn history(context: PageContext<'_>, kind: &str, id: &str, templates: BTreeSet<&str>) -> Result<Markup, Status> {
+async fn history(context: PageContext<'_>, kind: &str, id: &str, templates: BTreeSet<&str>) -> Result<Html, Status> {
     let api = &context.visitor.api;
     let mut all = revisions(api, kind, id).await?;
     let first = all.last().map_or(u64::MAX, |oldest| oldest.version);

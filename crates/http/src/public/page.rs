@@ -8,12 +8,12 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::header::{ACCEPT_LANGUAGE, CONTENT_SECURITY_POLICY, RETRY_AFTER};
 use axum::http::request::Parts;
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{self, IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::brand::{Brand, LANGUAGES, Palette, Text};
 use baton_model::language::Language;
 use baton_ports::preferences::{LinkRecipient, PreferencesError, TopicChoice};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use sha2::{Digest, Sha256};
 
 use super::{BUSY_RETRY_AFTER, POLICY, PagesState};
@@ -79,12 +79,12 @@ impl RecipientPage {
     }
 
     /// A page that asks for something.
-    pub(super) fn show(&self, heading: &str, body: &Markup) -> Response {
+    pub(super) fn show(&self, heading: &str, body: &Html) -> Response {
         self.frame(false, heading, body)
     }
 
     /// A page that says that something was done.
-    pub(super) fn done(&self, heading: &str, body: &Markup) -> Response {
+    pub(super) fn done(&self, heading: &str, body: &Html) -> Response {
         self.frame(true, heading, body)
     }
 
@@ -116,7 +116,7 @@ impl RecipientPage {
         ([(RETRY_AFTER, BUSY_RETRY_AFTER.as_secs())], notice).into_response()
     }
 
-    fn frame(&self, is_done: bool, heading: &str, body: &Markup) -> Response {
+    fn frame(&self, is_done: bool, heading: &str, body: &Html) -> Response {
         let brand = &self.brand;
         let Palette { button, on_button, accent, accent_on_dark, background } = brand.palette();
         let style = format!(
@@ -131,7 +131,7 @@ impl RecipientPage {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (heading) @if let Some(name) = &brand.name { " · " (name) } }
-                    style { (PreEscaped(&style)) }
+                    style { (Html::from_already_escaped(style.clone())) }
                 }
                 body {
                     @if let Some(name) = &brand.name {
@@ -150,10 +150,10 @@ impl RecipientPage {
         let hash = BASE64_STANDARD.encode(Sha256::digest(&style));
         let policy = if self.is_embeddable { POLICY.trim_end_matches("; frame-ancestors 'none'") } else { POLICY };
         let policy = format!("{policy}; style-src 'sha256-{hash}'; img-src 'self' https: data:");
-        ([(CONTENT_SECURITY_POLICY, policy)], Html(page.into_string())).into_response()
+        ([(CONTENT_SECURITY_POLICY, policy)], response::Html(page.into_string())).into_response()
     }
 
-    fn footer(&self) -> Markup {
+    fn footer(&self) -> Html {
         let brand = &self.brand;
         let name = |language: &Language| brand.text(Text::Language, language);
         let mut others: Vec<_> = brand.language.iter().cloned().chain(Language::new(LANGUAGES[0])).collect();

@@ -12,7 +12,7 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::TopicId;
 use baton_ports::preferences::{PreferenceChange, TopicChoice, TopicPreferences};
 use baton_ports::public_paths::TEST_TOKEN;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::PagesState;
 use super::form::{self, ACTION, ALL, SHOWN, SHOWN_TICKED, THIS, TICKED, TOPIC};
@@ -69,7 +69,7 @@ pub(super) async fn change(
 }
 
 /// Renders why the link's message was sent, and the button that unsubscribes from its topic.
-fn this_topic(page: &RecipientPage, TopicPreferences { topic, why, .. }: &TopicPreferences) -> Markup {
+fn this_topic(page: &RecipientPage, TopicPreferences { topic, why, .. }: &TopicPreferences) -> Html {
     let name = page.topic(topic).0;
     let since = topic.since.map(|time| {
         let fill = |date: String, (part, format)| date.replace(part, &time.strftime(format).to_string());
@@ -92,7 +92,7 @@ fn this_topic(page: &RecipientPage, TopicPreferences { topic, why, .. }: &TopicP
     }
 }
 
-fn topics(page: &RecipientPage, heading: Text, topics: &[TopicChoice]) -> Markup {
+fn topics(page: &RecipientPage, heading: Text, topics: &[TopicChoice]) -> Html {
     html! {
         @if !topics.is_empty() {
             form method="post" autocomplete="off" {
@@ -103,7 +103,7 @@ fn topics(page: &RecipientPage, heading: Text, topics: &[TopicChoice]) -> Markup
     }
 }
 
-fn row(page: &RecipientPage, topic: &TopicChoice) -> Markup {
+fn row(page: &RecipientPage, topic: &TopicChoice) -> Html {
     let (name, description) = page.topic(topic);
     let checkbox = |id: &TopicId, is_on: bool| {
         let shown = if is_on { SHOWN_TICKED } else { SHOWN };
@@ -124,7 +124,7 @@ fn row(page: &RecipientPage, topic: &TopicChoice) -> Markup {
 }
 
 /// It is offered even if no listed topic is subscribed, because it also covers hidden and future ones.
-fn unsubscribe_all_form(page: &RecipientPage) -> Markup {
+fn unsubscribe_all_form(page: &RecipientPage) -> Html {
     html! {
         form method="post" {
             h2 { (page.text(Text::AllHeading)) }
@@ -134,7 +134,7 @@ fn unsubscribe_all_form(page: &RecipientPage) -> Markup {
     }
 }
 
-fn scope(page: &RecipientPage) -> Markup {
+fn scope(page: &RecipientPage) -> Html {
     html! { p.soft { (page.text(Text::AllExplained)) " " (page.text(Text::Essential)) } }
 }
 

@@ -1,7 +1,7 @@
 //! The cluster's throughput over the last days or hours, and the messages that are deferred now.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::with_timeout;
 use crate::components::chart::TimeAxis;
@@ -16,7 +16,7 @@ const CHART_DAYS: u32 = 14;
 /// The most journeys that are named with one reason.
 const JOURNEYS_MAX: usize = 5;
 
-pub(super) async fn render(PageContext { visitor, page }: PageContext<'_>) -> Markup {
+pub(super) async fn render(PageContext { visitor, page }: PageContext<'_>) -> Html {
     let is_today = !page.get("today").is_empty();
     let (days, by) = if is_today { (1, pb::Dimension::Hour) } else { (CHART_DAYS, pb::Dimension::Day) };
     let by_time = pb::StatsRequest { days, by: vec![by.into()], ..Default::default() };
@@ -35,7 +35,7 @@ pub(super) async fn render(PageContext { visitor, page }: PageContext<'_>) -> Ma
     } }
 }
 
-fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
+fn charts(stats: &pb::StatsResponse, is_today: bool) -> Html {
     let axis = if is_today { TimeAxis::hours(stats) } else { TimeAxis::days(stats, CHART_DAYS) };
     let days = format!("{CHART_DAYS} days");
     let (shown, other) = if is_today { ("Today", days.as_str()) } else { (days.as_str(), "Today") };
@@ -57,7 +57,7 @@ fn charts(stats: &pb::StatsResponse, is_today: bool) -> Markup {
     } }
 }
 
-fn customers(now: &pb::StatsResponse) -> Markup {
+fn customers(now: &pb::StatsResponse) -> Html {
     let waiting = now.rows.iter().map(|row| row.waiting).sum();
     html! { section.sheet {
         h2 { "Customers" }
@@ -66,7 +66,7 @@ fn customers(now: &pb::StatsResponse) -> Markup {
     } }
 }
 
-fn deferred_messages(rows: &[pb::Figures]) -> Markup {
+fn deferred_messages(rows: &[pb::Figures]) -> Html {
     let reasons = sum_by_name(rows.iter().flat_map(|row| &row.held_now));
     let underway = rows.iter().map(|row| row.underway).sum();
     html! { section.sheet {

@@ -2,7 +2,7 @@
 
 use baton_model::number::format_duration;
 use baton_wire::pb::admin::v1 as admin;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use crate::actions::FormAction;
@@ -33,7 +33,7 @@ pub(super) fn render(
     context: PageContext<'_>,
     cluster: &admin::Cluster,
     listed: &Result<Vec<admin::Operation>, Status>,
-) -> Markup {
+) -> Html {
     let all = || listed.iter().flatten();
     html! {
         h2 { "Operations" }
@@ -66,7 +66,7 @@ pub(super) fn render(
     }
 }
 
-fn line(context: PageContext<'_>, operation: &admin::Operation) -> Markup {
+fn line(context: PageContext<'_>, operation: &admin::Operation) -> Html {
     let admin::Operation { id, shard, from, to, state, cancelling, waits_for, by, transfer, .. } = operation;
     let (states, commit_stage) =
         if operation.children.is_empty() { (&MOVE_STATES[..], JOINT) } else { (&SPLIT_STATES[..], SEALING) };

@@ -2,7 +2,7 @@
 
 use baton_model::conversation::AgentAction;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::RejectedForm;
 use crate::actions::FormAction;
@@ -18,7 +18,7 @@ pub(super) fn buttons(
     thread: &pb::Thread,
     conversation: &pb::Conversation,
     agent: &str,
-) -> Markup {
+) -> Html {
     let revision = conversation.revision.to_string();
     let about = [("customer", conversation.customer_id.as_str()), ("revision", &revision)];
     html! {
@@ -41,7 +41,7 @@ pub(super) fn form(
     conversation: &pb::Conversation,
     clock: &TimeFormatter,
     rejected: Option<&RejectedForm<'_>>,
-) -> Markup {
+) -> Html {
     let typed = |name| rejected.map_or("", |rejected| rejected.form.get(name));
     let action = FormAction::Conversation(AgentAction::Reply);
     let inputs = html! {
@@ -91,7 +91,7 @@ pub(super) fn form(
 
 /// Asks what to do with the waiting messages on closing. A reply alone has deferred none, so they are sent unless the
 /// agent chooses otherwise.
-fn closing(thread: &pb::Thread, conversation: &pb::Conversation) -> Markup {
+fn closing(thread: &pb::Thread, conversation: &pb::Conversation) -> Html {
     let waiting = count_with_noun(thread.waiting_messages.len() as u64, "waiting message");
     let cancels = conversation.pauses;
     html! {

@@ -1,7 +1,7 @@
 //! One conversation: its messages, its owner and its customer.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{RejectedForm, composer, labels, name};
 use crate::api::display_name;
@@ -21,7 +21,7 @@ pub(super) async fn show(
     context: PageContext<'_>,
     agent: &str,
     rejected: Option<&RejectedForm<'_>>,
-) -> Result<Markup, ConsoleError> {
+) -> Result<Html, ConsoleError> {
     let PageContext { visitor, page } = context;
     let id = page.get("customer");
     let request =
@@ -78,7 +78,7 @@ pub(super) async fn show(
     })
 }
 
-fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation, clock: &TimeFormatter) -> Markup {
+fn entry(entry: &pb::ThreadEntry, index: usize, conversation: &pb::Conversation, clock: &TimeFormatter) -> Html {
     let kind = entry.r#type.as_str();
     let author = html! { bdi { (entry.author) } };
     let journey = html! { "Journey " a href=(PageUrl::journey(&entry.author)) { (author) } };
@@ -130,7 +130,7 @@ fn customer_summary(
     timeline: &[pb::TimelineEntry],
     segments: &[pb::Definition],
     clock: &TimeFormatter,
-) -> Markup {
+) -> Html {
     let events = timeline.iter().filter_map(|entry| Some((entry.time, entry.event.as_ref()?)));
     let events = events.filter(|(_, event)| {
         event.r#type() == pb::EventType::Track

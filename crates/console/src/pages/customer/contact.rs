@@ -5,7 +5,7 @@ use baton_model::profile::ALL_TOPICS;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::update_contact_request::Change;
 use futures::future::try_join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tonic::{Code, Status};
@@ -195,7 +195,7 @@ async fn documents_of_kind(api: &ConsoleApi, kind: &str) -> Result<Vec<Value>, S
 }
 
 impl ContactPage<'_> {
-    fn action_form(&self, action: FormAction, about: &[(&str, &str)], label: &str, more: &Markup) -> Markup {
+    fn action_form(&self, action: FormAction, about: &[(&str, &str)], label: &str, more: &Html) -> Html {
         self.forms.with_reason(
             action,
             &[about, &[("customer", &self.customer.customer_id), ("request", &self.request_id)]].concat(),
@@ -239,7 +239,7 @@ impl ContactPage<'_> {
         label: &str,
         types: &[&str],
         missed: Option<&pb::Message>,
-    ) -> Result<Markup, Status> {
+    ) -> Result<Html, Status> {
         let traits = object(self.customer.traits.as_ref(), &self.customer.traits_json);
         let address =
             traits.get(name).map_or_default(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
@@ -286,7 +286,7 @@ impl ContactPage<'_> {
         } })
     }
 
-    fn failure(&self, message: &pb::Message) -> Markup {
+    fn failure(&self, message: &pb::Message) -> Html {
         html! { div.record {
             div {
                 p {
@@ -300,10 +300,10 @@ impl ContactPage<'_> {
         } }
     }
 
-    fn subscriptions(&self, topics: &[Value], purposes: &[pb::Definition]) -> Markup {
+    fn subscriptions(&self, topics: &[Value], purposes: &[pb::Definition]) -> Html {
         let final_word = html! { p.hint { "Only the customer can undo this." } };
         let everything = html! { p.hint { "This covers every channel, and future topics too. Receipts are still sent." } (final_word) };
-        let row = |what, id: &str, name: &str, state: &str, details: &Markup| {
+        let row = |what, id: &str, name: &str, state: &str, details: &Html| {
             let is_on = !matches!(state, "unsubscribed" | "denied");
             html! { div.record {
                 div {
@@ -348,12 +348,12 @@ impl ContactPage<'_> {
         } }
     }
 
-    fn origin(&self, stated: &pb::Statement) -> Markup {
+    fn origin(&self, stated: &pb::Statement) -> Html {
         html! { p.hint { (self.clock.full(stated.time)) " " bdi { (stated.source) } } }
     }
 
     /// Whether the topic's messages reach the customer, with the statement or the refusals behind that.
-    fn topic_state(&self, id: &str) -> (&'static str, Markup) {
+    fn topic_state(&self, id: &str) -> (&'static str, Html) {
         let permissions = &self.customer.permissions;
         let is_permitted = permissions.iter().any(|permission| permission.topics.iter().any(|topic| topic == id));
         let refusals: Vec<_> = permissions
@@ -378,7 +378,7 @@ impl ContactPage<'_> {
         (state, details)
     }
 
-    fn identity(&self) -> Markup {
+    fn identity(&self) -> Html {
         let before_erasing = html! {
             p.soft { "This permanently deletes the customer and cannot be undone. The reason is kept, so do not name the person in it." }
             label { "Their addresses" select name="suppress" {

@@ -1,7 +1,7 @@
 //! The preview of a merge, and the form that confirms it. Showing this page changes nothing.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 use tonic::Code;
 
@@ -52,7 +52,7 @@ pub(in crate::pages) async fn show(context: PageContext<'_>) -> Result<ConsolePa
 }
 
 /// The button on a customer's page, which asks for the other id.
-pub(super) fn merge_button(context: PageContext<'_>, id: &str) -> Markup {
+pub(super) fn merge_button(context: PageContext<'_>, id: &str) -> Html {
     html! {
         @if context.visitor.may_call(FormAction::Merge.method()) {
             details.ask {
@@ -68,7 +68,7 @@ pub(super) fn merge_button(context: PageContext<'_>, id: &str) -> Markup {
     }
 }
 
-fn inputs(id: &str, from: &str) -> Markup {
+fn inputs(id: &str, from: &str) -> Html {
     html! {
         input type="hidden" name="customer" value=(id);
         label { "ID of the other customer" input name="from" value=(from) required; }
@@ -76,12 +76,7 @@ fn inputs(id: &str, from: &str) -> Markup {
     }
 }
 
-fn outcome(
-    context: PageContext<'_>,
-    response: &pb::MergeCustomersResponse,
-    from: &str,
-    clock: &TimeFormatter,
-) -> Markup {
+fn outcome(context: PageContext<'_>, response: &pb::MergeCustomersResponse, from: &str, clock: &TimeFormatter) -> Html {
     match (response.state.as_str(), &response.customer) {
         ("preview", Some(merged)) => html! {
             p.lead {
@@ -104,7 +99,7 @@ fn outcome(
 }
 
 /// The customer as the merge would leave them.
-fn result(merged: &pb::Customer, clock: &TimeFormatter) -> Markup {
+fn result(merged: &pb::Customer, clock: &TimeFormatter) -> Html {
     let (addresses, traits): (Map<String, Value>, Map<String, Value>) =
         object(merged.traits.as_ref(), &merged.traits_json)
             .into_iter()
@@ -140,7 +135,7 @@ fn result(merged: &pb::Customer, clock: &TimeFormatter) -> Markup {
     }
 }
 
-fn confirmation(context: PageContext<'_>, id: &str, from: &str) -> Markup {
+fn confirmation(context: PageContext<'_>, id: &str, from: &str) -> Html {
     let reversed = PageUrl::new("merge").with("customer", from).with("from", id);
     let reason = html! {
         div.stacked { label { "Reason" input name="reason" required maxlength="250"; } button.primary { "Merge" } }

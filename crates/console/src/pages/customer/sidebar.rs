@@ -2,7 +2,7 @@
 
 use baton_model::profile::ALL_TOPICS;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::timeline::explain_link;
 use crate::actions::FormAction;
@@ -19,7 +19,7 @@ pub(super) fn show(
     customer: &pb::Customer,
     clock: &TimeFormatter,
     documents: &[pb::Definition],
-) -> Markup {
+) -> Html {
     let id = customer.customer_id.as_str();
     let traits = object(customer.traits.as_ref(), &customer.traits_json);
     let for_how_long = html! {
@@ -64,7 +64,7 @@ pub(super) fn show(
     }
 }
 
-fn aliases(aliases: &[pb::Alias], clock: &TimeFormatter) -> Markup {
+fn aliases(aliases: &[pb::Alias], clock: &TimeFormatter) -> Html {
     html! {
         @if !aliases.is_empty() {
             section.sheet {
@@ -88,7 +88,7 @@ fn journeys(
     customer: &pb::Customer,
     clock: &TimeFormatter,
     documents: &[pb::Definition],
-) -> Markup {
+) -> Html {
     let id = customer.customer_id.as_str();
     html! {
         h2 { "Journeys" }
@@ -112,7 +112,7 @@ fn journeys(
     }
 }
 
-pub(crate) fn pending_messages(customer: &pb::Customer, clock: &TimeFormatter) -> Markup {
+pub(crate) fn pending_messages(customer: &pb::Customer, clock: &TimeFormatter) -> Html {
     html! {
         @if !customer.pending_messages.is_empty() {
             section.sheet {
@@ -138,7 +138,7 @@ pub(crate) fn pending_messages(customer: &pb::Customer, clock: &TimeFormatter) -
     }
 }
 
-fn caps(caps: &[pb::CapUse]) -> Markup {
+fn caps(caps: &[pb::CapUse]) -> Html {
     html! {
         @if !caps.is_empty() {
             section.sheet {
@@ -156,7 +156,7 @@ pub(super) fn consents_and_subscriptions(
     customer: &pb::Customer,
     clock: &TimeFormatter,
     documents: &[pb::Definition],
-) -> Markup {
+) -> Html {
     let kinds =
         [("Channel", &customer.suppressed), ("Purpose", &customer.consents), ("Topic", &customer.subscriptions)];
     let stated = kinds.into_iter().flat_map(|(kind, all)| all.iter().map(move |statement| (kind, statement)));
@@ -183,7 +183,7 @@ pub(super) fn consents_and_subscriptions(
 
 /// Renders forms that explain any journey or segment, including those that the customer never entered and that the
 /// timeline therefore lacks.
-fn explain_forms(customer: &str, documents: &[pb::Definition]) -> Markup {
+fn explain_forms(customer: &str, documents: &[pb::Definition]) -> Html {
     let journeys = document_options(documents, "Journey");
     let segments = document_options(documents, "Segment");
     html! {

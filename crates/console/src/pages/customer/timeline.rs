@@ -4,11 +4,11 @@
 
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::display_name;
 use crate::components::clock::TimeFormatter;
-use crate::components::text::{branch_label, fields, object, prose};
+use crate::components::text::{branch_label, fields, is_blank, object, prose};
 use crate::components::{checks, message_status};
 use crate::page_url::PageUrl;
 
@@ -28,15 +28,15 @@ struct TimelineLine {
     /// The element id, which is stable across live updates.
     id: String,
     tone: &'static str,
-    text: Markup,
+    text: Html,
     /// Whether the text contains links. A separate "why" then expands the line, because a button must not contain a
     /// link.
     has_links: bool,
-    details: Markup,
+    details: Html,
 }
 
 impl TimelineView<'_> {
-    pub(super) fn render(&self, entries: &[pb::TimelineEntry]) -> Markup {
+    pub(super) fn render(&self, entries: &[pb::TimelineEntry]) -> Html {
         let records: Vec<&pb::DecisionRecord> = entries.iter().rev().flat_map(|entry| &entry.records).collect();
         let mut lines = Vec::new();
         for entry in entries {
@@ -52,7 +52,7 @@ impl TimelineView<'_> {
                     li {
                         (self.clock.hour(*at))
                         span class={ "dot " (tone) } {}
-                        @if more.0.is_empty() { div { (text) } }
+                        @if is_blank(more) { div { (text) } }
                         @else if *has_links { div { (text) " " details.why id=(id) { summary { "why" } (more) } } }
                         @else { details id=(id) { summary { (text) } (more) } }
                     }
@@ -167,7 +167,7 @@ pub(in crate::pages) fn describe_decision(
     record: &pb::DecisionRecord,
     documents: &[pb::Definition],
     clock: &TimeFormatter,
-) -> Markup {
+) -> Html {
     let journey = explain_link(customer, "Journey", &record.journey, documents);
     let segment = explain_link(customer, "Segment", &record.segment, documents);
     let word = if record.refused_by.is_empty() { &record.reason } else { &record.refused_by };
@@ -197,7 +197,7 @@ pub(in crate::pages) fn describe_decision(
 }
 
 /// Renders a link to the page that explains why the customer is or is not in a journey or segment.
-pub(super) fn explain_link(customer: &str, kind: &str, id: &str, documents: &[pb::Definition]) -> Markup {
+pub(super) fn explain_link(customer: &str, kind: &str, id: &str, documents: &[pb::Definition]) -> Html {
     if id == AGENT_REPLY_ID {
         return html! { "an agent" };
     }

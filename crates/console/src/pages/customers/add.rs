@@ -4,7 +4,7 @@
 use axum::http::StatusCode;
 use baton_files::contacts::NewContact;
 use baton_wire::pb::v1::{self as pb, ContactChange};
-use maud::{Markup, html};
+use maud::{Html, html};
 use sha2::{Digest, Sha256};
 
 use super::tagging::split_tags;
@@ -24,7 +24,7 @@ pub(super) fn show(
     context: PageContext<'_>,
     documents: &[pb::Definition],
     rejected: Option<&RejectedForm<'_>>,
-) -> Markup {
+) -> Html {
     let blank = PageUrl::new("");
     let typed = rejected.map_or(&blank, |rejected| rejected.form);
     let topic = only_id(documents, "Topic").map_or("marketing", |id| display_name(documents, "Topic", id));
@@ -60,7 +60,7 @@ pub(super) fn subscribe_form(
     about: &[(&str, &str)],
     documents: &[pb::Definition],
     rejected: Option<&RejectedForm<'_>>,
-) -> Markup {
+) -> Html {
     let blank = PageUrl::new("");
     let inputs = html! {
         p.hint { "Do this only if they have agreed to marketing email. " (TERMS) }
@@ -72,7 +72,7 @@ pub(super) fn subscribe_form(
 }
 
 /// Asks for the topic and the purpose only where there is a choice.
-fn consent_inputs(documents: &[pb::Definition], typed: &PageUrl) -> Markup {
+fn consent_inputs(documents: &[pb::Definition], typed: &PageUrl) -> Html {
     html! {
         @for (name, kind, label) in [("topic", "Topic", "Subscribe them to"), ("purpose", "Purpose", "They consented to")] {
             @if let Some(id) = only_id(documents, kind) { input type="hidden" name=(name) value=(id); }

@@ -8,7 +8,7 @@ use baton_files::contacts::ContactField;
 use baton_wire::pb::v1 as pb;
 use baton_wire::profile::UNEDITABLE_TRAITS;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 
 use crate::api::ConsoleApi;
@@ -36,11 +36,11 @@ pub(super) struct TraitInputs<'t> {
 }
 
 impl TraitInputs<'_> {
-    pub(super) fn names(&self) -> Markup {
+    pub(super) fn names(&self) -> Html {
         html! { div.twins { @for (name, label) in self.name_traits() { (self.input(name, label)) } } }
     }
 
-    pub(super) fn time_zone(&self) -> Markup {
+    pub(super) fn time_zone(&self) -> Html {
         let chosen = self.shown(TIME_ZONE);
         html! { label {
             "Time zone"
@@ -53,7 +53,7 @@ impl TraitInputs<'_> {
     }
 
     /// The other traits that fit into an input, and the inputs for a new one.
-    pub(super) fn details(&self) -> Markup {
+    pub(super) fn details(&self) -> Html {
         let names = self.name_traits();
         let is_detail = |name: &&String| {
             *name != TIME_ZONE
@@ -73,7 +73,7 @@ impl TraitInputs<'_> {
         }
     }
 
-    pub(super) fn input(&self, name: &str, label: &str) -> Markup {
+    pub(super) fn input(&self, name: &str, label: &str) -> Html {
         let shown = self.shown(name);
         let field = input_name(NEW, name);
         html! { label {
@@ -101,7 +101,7 @@ impl TraitInputs<'_> {
         vec![(used("first_name", "firstName"), "First name"), (used("last_name", "lastName"), "Last name")]
     }
 
-    fn original(&self, name: &str) -> Markup {
+    fn original(&self, name: &str) -> Html {
         html! { input type="hidden" name=(input_name(ORIGINAL, name)) value=(self.value(ORIGINAL, name)); }
     }
 

@@ -6,7 +6,7 @@ use baton_model::profile::ALL_TOPICS;
 use baton_model::tags::TAGS_TRAIT;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::update_contact_request::Change;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use tonic::Status;
@@ -34,7 +34,7 @@ pub(super) fn show(
     customer: &pb::Customer,
     documents: &[pb::Definition],
     rejected: Option<&RejectedForm<'_>>,
-) -> Markup {
+) -> Html {
     let id = &customer.customer_id;
     let traits = object(customer.traits.as_ref(), &customer.traits_json);
     let email = traits.get("email").and_then(Value::as_str);
@@ -70,13 +70,13 @@ pub(super) fn show(
     }
 }
 
-fn unsubscribe_form(context: PageContext<'_>, about: &[(&str, &str)]) -> Markup {
+fn unsubscribe_form(context: PageContext<'_>, about: &[(&str, &str)]) -> Html {
     let terms = html! { p.hint { "This ends all marketing, on every channel. Only the customer can undo it." } };
     let fields = [about, &[("what", "topic"), ("value", ALL_TOPICS)]].concat();
     context.with_reason(FormAction::Unsubscribe, &fields, "Unsubscribe", &terms)
 }
 
-fn inputs(page: &PageUrl, traits: &Map<String, Value>, rejected: Option<&RejectedForm<'_>>) -> Markup {
+fn inputs(page: &PageUrl, traits: &Map<String, Value>, rejected: Option<&RejectedForm<'_>>) -> Html {
     let form = rejected.map(|rejected| rejected.form);
     let typed = |name: &str| form.map_or("", |form| form.get(name));
     let inputs = TraitInputs { traits, typed: form };

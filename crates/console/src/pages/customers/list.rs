@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{list_url, search_text, status, tagging};
 use crate::actions::FormAction;
@@ -21,7 +21,7 @@ pub(super) fn show(
     scan: &CustomerSearchPage,
     total: Option<u64>,
     rejected: Option<&RejectedForm<'_>>,
-) -> Markup {
+) -> Html {
     let blank = PageUrl::new("");
     let typed = rejected.map_or(&blank, |rejected| rejected.form);
     let may_tag = context.visitor.may_call(FormAction::AddTag.method());
@@ -53,13 +53,13 @@ pub(super) fn show(
 }
 
 /// Suggests the tags of the listed customers.
-pub(super) fn tag_suggestions(scan: &CustomerSearchPage) -> Markup {
+pub(super) fn tag_suggestions(scan: &CustomerSearchPage) -> Html {
     let tags: BTreeSet<_> = scan.found.iter().flat_map(|found| &found.tags).collect();
     html! { datalist #tags { @for tag in tags.into_iter().take(SUGGESTIONS_MAX) { option value=(tag) {} } } }
 }
 
 /// `selection` is the form with the ticked rows, if rows can be selected.
-fn row(page: &PageUrl, found: &pb::FoundCustomer, selection: Option<&PageUrl>) -> Markup {
+fn row(page: &PageUrl, found: &pb::FoundCustomer, selection: Option<&PageUrl>) -> Html {
     let id = &found.customer_id;
     let address = found.traits.get("email").or(found.traits.get("phone"));
     let title = Some(&found.name).filter(|name| !name.is_empty()).or(address).unwrap_or(id);

@@ -3,7 +3,7 @@
 use baton_model::ids::SendId;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::address::Address as Trait;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::{Code, Status};
 
 use crate::actions::FormAction;
@@ -24,7 +24,7 @@ pub(super) enum Lookup {
     /// The whole result.
     Found(Box<PageResponse>),
     /// Links to the matching documents, to show above the scan.
-    Documents(Markup),
+    Documents(Html),
 }
 
 /// A document or a draft that matches a query.
@@ -84,7 +84,7 @@ async fn find_documents(visitor: &ConsoleVisitor, query: &str, documents: &[pb::
     all
 }
 
-fn document_links(matches: &[DocumentMatch]) -> Markup {
+fn document_links(matches: &[DocumentMatch]) -> Html {
     html! { @if !matches.is_empty() { section #documents.sheet {
         h2 { "Campaigns, segments and settings" }
         ul.plain { @for DocumentMatch { kind, id, name, is_draft } in matches { li {

@@ -2,7 +2,7 @@
 
 use baton_model::permission::EmailState;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::components::clock::TimeFormatter;
 
@@ -22,7 +22,7 @@ pub(super) fn state(status: Option<&pb::EmailStatus>) -> Option<EmailState> {
     EmailState::from_name(&status?.state)
 }
 
-pub(super) fn pill(status: Option<&pb::EmailStatus>) -> Markup {
+pub(super) fn pill(status: Option<&pb::EmailStatus>) -> Html {
     let state = state(status);
     let tone = match state {
         Some(EmailState::Subscribed) => "good",
@@ -34,7 +34,7 @@ pub(super) fn pill(status: Option<&pb::EmailStatus>) -> Markup {
 }
 
 /// Says how the status came about, and what can change it.
-pub(super) fn explanation(status: Option<&pb::EmailStatus>, clock: &TimeFormatter) -> Markup {
+pub(super) fn explanation(status: Option<&pb::EmailStatus>, clock: &TimeFormatter) -> Html {
     let origin = html! { @if let Some(status) = status {
         " on " (clock.date(status.time)) @if !status.source.is_empty() { " (" bdi { (status.source) } ")" } ". "
     } };

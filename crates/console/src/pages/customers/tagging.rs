@@ -4,7 +4,7 @@ use axum::http::StatusCode;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::update_contact_request::Change;
 use futures::{StreamExt as _, stream};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::edit::update;
 use crate::actions::FormAction;
@@ -28,7 +28,7 @@ pub(super) fn is_tagging(form: &PageUrl) -> bool {
 }
 
 /// The bar above the table, which appears once a row is selected.
-pub(super) fn toolbar(typed: &PageUrl) -> Markup {
+pub(super) fn toolbar(typed: &PageUrl) -> Html {
     html! { div.picked {
         b #picked role="status" { "Selected customers" }
         button #unpick.quiet.scripted type="button" { "Clear" }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::{CampaignSetup, RateKind, open_rate, rates, whole_orders};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{HomeView, new_broadcast};
 use crate::components::campaigns::{RESULT_COLUMNS, day_and_audience, result_cells};
@@ -18,7 +18,7 @@ use crate::page_url::PageUrl;
 const BROADCASTS_MAX: usize = 4;
 const JOURNEYS_MAX: usize = 3;
 
-pub(super) fn render(view: &HomeView, may_create: bool) -> Markup {
+pub(super) fn render(view: &HomeView, may_create: bool) -> Html {
     let active = || view.totals.rows.iter().filter(|row| row.sent > 0);
     let mut broadcasts: Vec<_> = active().filter_map(|row| Some((row, view.broadcast(&row.journey)?))).collect();
     broadcasts.sort_by_key(|(_, broadcast)| Reverse(broadcast.send_time.map(|time| time.seconds)));
@@ -55,7 +55,7 @@ pub(super) fn render(view: &HomeView, may_create: bool) -> Markup {
     }
 }
 
-fn row(view: &HomeView, figures: &pb::Figures, broadcast: Option<&pb::Broadcast>) -> Markup {
+fn row(view: &HomeView, figures: &pb::Figures, broadcast: Option<&pb::Broadcast>) -> Html {
     let setup = broadcast.map(|broadcast| CampaignSetup {
         tracks_opens: open_rate(&broadcast.rates).is_some(),
         tracks_clicks: RateKind::Clicked.find(&broadcast.rates).is_some(),
@@ -73,7 +73,7 @@ fn row(view: &HomeView, figures: &pb::Figures, broadcast: Option<&pb::Broadcast>
 }
 
 /// Renders the cells of a row that adds up campaigns.
-fn sums(view: &HomeView, label: &str, rows: &[&pb::Figures]) -> Markup {
+fn sums(view: &HomeView, label: &str, rows: &[&pb::Figures]) -> Html {
     let revenue: f64 = rows.iter().map(|row| credit(row).value).sum();
     html! {
         th scope="row" { (label) }

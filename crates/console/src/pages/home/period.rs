@@ -3,7 +3,7 @@
 use baton_wire::pb::v1 as pb;
 use jiff::ToSpan;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::{ConsoleApi, with_timeout};
 use crate::components::clock::TimeFormatter;
@@ -55,7 +55,7 @@ impl Period {
     }
 }
 
-pub(super) fn switch(page: &PageUrl) -> Markup {
+pub(super) fn switch(page: &PageUrl) -> Html {
     html! { nav.switch aria-label="Period" { @for (value, label) in CHOICES {
         a href=(PageUrl::new("overview").with("period", value))
             aria-current=[(page.get("period") == value).then_some("true")] {

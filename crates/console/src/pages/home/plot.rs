@@ -1,7 +1,7 @@
 //! The two charts of Home: bars with the names of broadcasts, and a curve. Horizontal positions are percentages, so
 //! that a chart fills any width without stretching its text.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::components::text::to_f64;
 
@@ -32,7 +32,7 @@ struct Scale {
 }
 
 /// Renders a bar for each day. `summary` replaces the chart for screen readers.
-pub(super) fn bars(summary: &str, points: &[PlotPoint], format: impl Fn(f64) -> String) -> Markup {
+pub(super) fn bars(summary: &str, points: &[PlotPoint], format: impl Fn(f64) -> String) -> Html {
     let scale = Scale::covering(points.iter().map(|point| point.value).chain([0.0]), BARS_HEIGHT);
     let pitch = 100.0 / to_f64(points.len().max(1) as u64);
     let centre = |index: usize| (to_f64(index as u64) + 0.5) * pitch;
@@ -58,7 +58,7 @@ pub(super) fn bars(summary: &str, points: &[PlotPoint], format: impl Fn(f64) -> 
 }
 
 /// Renders a line through the days.
-pub(super) fn curve(summary: &str, points: &[PlotPoint], format: impl Fn(f64) -> String) -> Markup {
+pub(super) fn curve(summary: &str, points: &[PlotPoint], format: impl Fn(f64) -> String) -> Html {
     let scale = Scale::covering(points.iter().map(|point| point.value), CURVE_HEIGHT);
     let width = points.len().saturating_sub(1).max(1);
     let line: Vec<_> = points.iter().enumerate().map(|(x, point)| format!("{x},{}", scale.y(point.value))).collect();
@@ -120,7 +120,7 @@ impl Scale {
     }
 
     /// Renders the grid with its values, and the chart above it.
-    fn frame(&self, summary: &str, format: &impl Fn(f64) -> String, chart: &Markup) -> Markup {
+    fn frame(&self, summary: &str, format: &impl Fn(f64) -> String, chart: &Html) -> Html {
         html! { div.plot { svg height=(self.bottom() + MARGIN) role="img" aria-label=(summary) {
             @for value in [self.low, f64::midpoint(self.low, self.high), self.high] {
                 line x2="100%" y1=(self.y(value)) y2=(self.y(value)) {}

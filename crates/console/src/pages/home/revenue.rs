@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::whole_orders;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::HomeView;
 use super::plot::{self, PlotPoint};
@@ -14,7 +14,7 @@ use crate::components::earnings::priced;
 use crate::components::text::{count_with_noun, decimal, to_f64};
 use crate::page_url::PageUrl;
 
-pub(super) fn render(view: &HomeView, may_set_up: bool) -> Markup {
+pub(super) fn render(view: &HomeView, may_set_up: bool) -> Html {
     let currency = &view.broadcasts.currency;
     let has_revenue = !currency.is_empty() || view.days.iter().any(|day| credited(day) != 0.0);
     let measure = if has_revenue { credited } else { sent };
@@ -87,7 +87,7 @@ fn sums(view: &HomeView, measure: fn(&pb::Figures) -> f64) -> Vec<(&'static str,
 }
 
 /// Renders the change from the period before, unless that had nothing.
-fn change(now: f64, before: f64) -> Markup {
+fn change(now: f64, before: f64) -> Html {
     let percent = ((now - before) / before * 100.0).round();
     html! { @if before >= 0.01 && percent != 0.0 {
         span.pill.good[percent > 0.0] {

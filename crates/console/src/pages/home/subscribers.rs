@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::HomeView;
 use super::period::Period;
@@ -23,7 +23,7 @@ pub(super) async fn load(api: &ConsoleApi, period: Period) -> Vec<pb::SegmentDay
     days
 }
 
-pub(super) fn render(view: &HomeView, days: &[pb::SegmentDay]) -> Markup {
+pub(super) fn render(view: &HomeView, days: &[pb::SegmentDay]) -> Html {
     let joined: u64 = days.iter().map(|day| day.entered).sum();
     let left: u64 = days.iter().map(|day| day.left).sum();
     let point = |day: &pb::SegmentDay| PlotPoint {

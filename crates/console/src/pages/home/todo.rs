@@ -5,7 +5,7 @@ use std::time::Duration;
 use baton_model::reason::ReasonCode;
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::still_not_sent;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use crate::api::{ConsoleApi, display_name, with_timeout};
@@ -43,7 +43,7 @@ pub(crate) struct ToDo {
 
 struct Task {
     title: String,
-    detail: Markup,
+    detail: Html,
     verb: &'static str,
     address: PageUrl,
     tone: &'static str,
@@ -84,7 +84,7 @@ impl ToDo {
         self.conversations.count
     }
 
-    pub(super) fn render(&self, documents: &[pb::Definition]) -> Markup {
+    pub(super) fn render(&self, documents: &[pb::Definition]) -> Html {
         let tasks = self.tasks(documents);
         html! {
             h2 { "To do" }
@@ -239,7 +239,7 @@ fn render_errors(row: &pb::Figures) -> u64 {
     still_not_sent(row, ReasonCode::Render.as_str())
 }
 
-fn name(documents: &[pb::Definition], journey: &str) -> Markup {
+fn name(documents: &[pb::Definition], journey: &str) -> Html {
     html! { bdi { (display_name(documents, "Journey", journey)) } }
 }
 

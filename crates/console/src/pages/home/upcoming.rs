@@ -7,7 +7,7 @@ use baton_journey::text::path::DocumentPath;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use jiff::civil::Date;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::HomeView;
 use crate::actions::FormAction;
@@ -26,7 +26,7 @@ pub(super) struct UpcomingBroadcast {
     address: PageUrl,
     day: Option<Date>,
     remark: String,
-    state: Markup,
+    state: Html,
 }
 
 /// Returns the drafts of broadcasts that were edited last, if the user may see them.
@@ -46,7 +46,7 @@ pub(super) async fn drafts(visitor: &ConsoleVisitor) -> Vec<UpcomingBroadcast> {
     loaded.into_iter().flatten().map(|draft| from_draft(draft.get_ref())).collect()
 }
 
-pub(super) fn render(view: &HomeView, drafts: &[UpcomingBroadcast]) -> Markup {
+pub(super) fn render(view: &HomeView, drafts: &[UpcomingBroadcast]) -> Html {
     let today = view.now().map(|now| now.date());
     let mut unfinished: Vec<_> = view.broadcasts.broadcasts.iter().filter(|it| !sending::has_ended(it)).collect();
     unfinished.sort_by_key(|broadcast| broadcast.send_time.map(|time| time.seconds));

@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use baton_files::contacts::{ContactColumn, ContactField, ContactImport, ContactStatus, RowOutcome};
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{BYTES_MAX, ImportResults, METHOD, TOO_LARGE};
 use crate::components::forms::{document_select, input_name};
@@ -47,7 +47,7 @@ const PERMISSIONS: [(ContactStatus, &str, &str); 3] = [
     (ContactStatus::Unsubscribed, "All of them have unsubscribed", "For a file that has only opt-outs."),
 ];
 
-pub(super) fn page(visitor: &ConsoleVisitor, form: &PageUrl, content: &Markup) -> ConsolePage {
+pub(super) fn page(visitor: &ConsoleVisitor, form: &PageUrl, content: &Html) -> ConsolePage {
     let body = html! {
         form #import method="post" action=(PageUrl::new("import")) enctype="multipart/form-data" {
             input type="hidden" name="token" value=(visitor.csrf_token());
@@ -86,8 +86,8 @@ pub(super) fn choices(
     form: &PageUrl,
     fingerprint: &str,
     documents: &[pb::Definition],
-    side: &Markup,
-) -> Markup {
+    side: &Html,
+) -> Html {
     let statuses = [("", "Choose…")].into_iter().chain(ContactStatus::ALL.map(|status| (status.name(), status.name())));
     html! {
         input type="hidden" name="fingerprint" value=(fingerprint);
@@ -125,11 +125,11 @@ pub(super) fn choices(
     }
 }
 
-pub(super) fn prompt(text: &str) -> Markup {
+pub(super) fn prompt(text: &str) -> Html {
     html! { section.sheet.fields { h2 { "Nothing has been imported yet" } p { (text) } } }
 }
 
-pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_run: bool) -> Markup {
+pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_run: bool) -> Html {
     let ImportResults { report, examples, download, downloadable } = results;
     html! {
         section.sheet.fields {
@@ -190,7 +190,7 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
     }
 }
 
-fn permission(import: &ContactImport, form: &PageUrl, documents: &[pb::Definition]) -> Markup {
+fn permission(import: &ContactImport, form: &PageUrl, documents: &[pb::Definition]) -> Html {
     let is_about_sms = import.has(&ContactField::SmsStatus) || !import.has(&ContactField::Email);
     let has_sms_list = documents.iter().any(|document| document.kind == "Topic" && document.id == SMS);
     let select = |name, kind| document_select(name, documents, kind, form.get(name));
@@ -219,13 +219,13 @@ fn permission(import: &ContactImport, form: &PageUrl, documents: &[pb::Definitio
     }
 }
 
-fn question(column: &ContactColumn) -> Markup {
+fn question(column: &ContactColumn) -> Html {
     html! { @if let Some(question) = column.question {
         p.finding.wait { "The column “" bdi { (column.name) } "” " (question.explanation()) "." }
     } }
 }
 
-fn field(column: &ContactColumn, form: &PageUrl) -> Markup {
+fn field(column: &ContactColumn, form: &PageUrl) -> Html {
     let name = input_name("column", &column.name);
     let mut suggested = column.field.to_string();
     let own = ContactField::trait_for(&column.name);
@@ -254,6 +254,6 @@ fn field(column: &ContactColumn, form: &PageUrl) -> Markup {
     html! { select name=(name) aria-label={ "Import " (column.name) " as" } { (options(chosen, all)) } }
 }
 
-fn options<'a>(chosen: &str, all: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
+fn options<'a>(chosen: &str, all: impl IntoIterator<Item = (&'a str, &'a str)>) -> Html {
     html! { @for (value, label) in all { option value=(value) selected[value == chosen] { (label) } } }
 }

@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use baton_model::printable::one_line;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::JourneyView;
 use super::layout::{BOX_WIDTH, GridPoint, arrange, find_back_edges};
@@ -42,7 +42,7 @@ struct Edge {
     count: u64,
 }
 
-pub(super) fn render(view: &JourneyView<'_>) -> Markup {
+pub(super) fn render(view: &JourneyView<'_>) -> Html {
     let (cards, edges) = graph(view);
     let layout = arrange(cards.len(), &edges.iter().map(|edge| edge.ends).collect::<Vec<_>>());
     let width = layout.width + 2 * MARGIN;
@@ -129,7 +129,7 @@ fn graph(view: &JourneyView<'_>) -> (Vec<Card>, Vec<Edge>) {
 }
 
 /// The contents of a box. `note` is at the right of its title.
-pub(crate) fn box_contents(kind: &str, title: &str, line: &str, note: &str) -> Markup {
+pub(crate) fn box_contents(kind: &str, title: &str, line: &str, note: &str) -> Html {
     html! {
         title { (title) ": " (line) }
         rect width=(BOX_WIDTH) height=(BOX_HEIGHT) rx="11" {}
@@ -182,7 +182,7 @@ fn path(route: &[GridPoint]) -> String {
 }
 
 /// Renders the label of an edge: in its first lane if it has lanes, and otherwise halfway.
-fn label(edge: &Edge, route: &[GridPoint]) -> Markup {
+fn label(edge: &Edge, route: &[GridPoint]) -> Html {
     let when = one_line(&edge.when, LABEL_CHARS);
     let count = number(edge.count);
     match route {
@@ -198,7 +198,7 @@ fn label(edge: &Edge, route: &[GridPoint]) -> Markup {
 }
 
 /// Renders a line of text centred at `(x, y)`, on a background that hides the edge.
-fn tag(x: i64, y: i64, words: &str, count: &str) -> Markup {
+fn tag(x: i64, y: i64, words: &str, count: &str) -> Html {
     let width = i64::try_from(words.chars().count() * 6 + count.len() * 8 + 8).unwrap_or(BOX_WIDTH);
     html! { g.label {
         rect x=(x + MARGIN - width / 2) y=(y - 9) width=(width) height="18" rx="9" {}

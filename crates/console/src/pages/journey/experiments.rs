@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::summary::experiment_notes;
 use baton_wire::summary::what_to_check;
 use baton_wire::summary::{net_lift, verdict_lift, verdict_name};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::actions::FormAction;
 use crate::components::forms::PageContext;
@@ -23,7 +23,7 @@ pub(in crate::pages) fn render(
     journey: &pb::Journey,
     broadcast: Option<&pb::Broadcast>,
     experiments: &[pb::Experiment],
-) -> Markup {
+) -> Html {
     let may_roll_out = journey.state != "deleted" && broadcast.is_none_or(|broadcast| broadcast.state != "finished");
     let has_split = journey.steps.iter().any(|step| step.kind == "split");
     html! {
@@ -39,7 +39,7 @@ pub(in crate::pages) fn render(
     }
 }
 
-pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Markup {
+pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Html {
     html! {
         @if !experiment.policy.is_empty() { "Trial of the policy " bdi { (experiment.policy) } }
         @else if experiment.split.is_empty() { "Hold-out comparison" } @else { "A/B test: " bdi { (experiment.split) } }
@@ -48,7 +48,7 @@ pub(in crate::pages) fn title(experiment: &pb::Experiment) -> Markup {
 }
 
 /// Renders the table of an experiment's arms, with its caveats.
-pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
+pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Html {
     let has_value = experiment.arms.iter().any(|arm| arm.value != 0.0);
     let values = ["Value per participant", "Lift in value", "Net value"].into_iter().filter(|_| has_value);
     let heading: Vec<_> =
@@ -68,7 +68,7 @@ pub(in crate::pages) fn results(experiment: &pb::Experiment) -> Markup {
 }
 
 /// Suggests the variant with the highest significant lift, or else the control.
-fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Experiment) -> Markup {
+fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Experiment) -> Html {
     let better = experiment
         .arms
         .iter()
@@ -96,7 +96,7 @@ fn roll_out(context: PageContext<'_>, journey: &pb::Journey, experiment: &pb::Ex
     } }
 }
 
-fn row(experiment: &pb::Experiment, arm: &pb::ExperimentArm, has_value: bool) -> Markup {
+fn row(experiment: &pb::Experiment, arm: &pb::ExperimentArm, has_value: bool) -> Html {
     let (word, tone, meaning) = finding(arm);
     html! { tr {
         td { bdi { (if experiment.split.is_empty() { spaced(&arm.name) } else { arm.name.clone() }) } }

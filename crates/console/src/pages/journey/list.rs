@@ -1,12 +1,12 @@
 //! Lists the steps of a journey in document order. Each edge is a link to its target, which also works for loops.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::JourneyView;
 use crate::components::text::{branch_label, number, spaced};
 
-pub(super) fn render(view: &JourneyView<'_>) -> Markup {
+pub(super) fn render(view: &JourneyView<'_>) -> Html {
     let steps = &view.journey.steps;
     html! { ol.steps { @for (index, step) in steps.iter().enumerate() {
         li.item id={ "step" (index) } {

@@ -1,7 +1,7 @@
 //! The state and the progress of a broadcast, and the actions that change them.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::actions::FormAction;
 use crate::api::{ConsoleApi, with_timeout};
@@ -24,7 +24,7 @@ pub(in crate::pages) fn has_ended(broadcast: &pb::Broadcast) -> bool {
     ["cancelled", "finished"].contains(&broadcast.state.as_str())
 }
 
-pub(in crate::pages) fn pill(broadcast: &pb::Broadcast) -> Markup {
+pub(in crate::pages) fn pill(broadcast: &pb::Broadcast) -> Html {
     let tone = match broadcast.state.as_str() {
         "scheduled" => "now",
         "sending" => "good",
@@ -34,7 +34,7 @@ pub(in crate::pages) fn pill(broadcast: &pb::Broadcast) -> Markup {
     html! { span class={ "pill " (tone) } { (broadcast.state) } }
 }
 
-pub(in crate::pages) fn controls(context: PageContext<'_>, broadcast: &pb::Broadcast) -> Markup {
+pub(in crate::pages) fn controls(context: PageContext<'_>, broadcast: &pb::Broadcast) -> Html {
     let about = [("id", broadcast.id.as_str())];
     let terms = |text: &str| html! { p.soft { (text) } };
     let pausing = terms("Its messages wait until you resume it. They then use the newest text.");

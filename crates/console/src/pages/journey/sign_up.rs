@@ -3,12 +3,12 @@
 use baton_model::form_link::SIGN_UP_HONEYPOT;
 use baton_ports::public_paths::SIGN_UP;
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::api::ConsoleApi;
 
 /// Renders the links to the form. Returns `None` if the journey has no form.
-pub(super) async fn links(api: &ConsoleApi, journey: &pb::Journey) -> Option<Markup> {
+pub(super) async fn links(api: &ConsoleApi, journey: &pb::Journey) -> Option<Html> {
     if journey.category != "transactional" {
         return None;
     }

@@ -1,7 +1,7 @@
 //! The details of one step: its statistics, its message, why messages were not sent, and example customers.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::JourneyView;
 use super::list::name;
@@ -10,7 +10,7 @@ use crate::components::stats::{counts, customers, reasons};
 use crate::components::text::{number, percent, spaced};
 use crate::page_url::PageUrl;
 
-pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::JourneyStep) -> Markup {
+pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::JourneyStep) -> Html {
     let journey = &view.journey.id;
     let row = view.step_stats(&step.id);
     let is_message = step.kind == "message";
@@ -75,7 +75,7 @@ pub(super) async fn detail(api: &ConsoleApi, view: &JourneyView<'_>, step: &pb::
 }
 
 /// Renders the message as an earlier recipient would get it today, or else its template.
-async fn message_preview(api: &ConsoleApi, journey: &pb::Journey, step: &pb::JourneyStep, row: &pb::Figures) -> Markup {
+async fn message_preview(api: &ConsoleApi, journey: &pb::Journey, step: &pb::JourneyStep, row: &pb::Figures) -> Html {
     let mut shown = None;
     if let Some(customer_id) = row.recipient_ids.first().cloned() {
         let template = step.template.clone();

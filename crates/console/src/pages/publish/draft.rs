@@ -1,11 +1,12 @@
 //! The YAML files that a user is editing, and their form. The browser script adds files that the user drops or selects.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use sha2::{Digest, Sha256};
 
 use crate::actions::FormAction;
 use crate::components::forms::PageContext;
+use crate::components::text::is_blank;
 use crate::page_url::PageUrl;
 
 /// The file name of text that is typed into the page.
@@ -42,7 +43,7 @@ impl YamlDraft {
     }
 
     /// Renders the form, with the results of the check (`review`) above the files.
-    pub(super) fn form(&self, context: PageContext<'_>, review: &Markup) -> Markup {
+    pub(super) fn form(&self, context: PageContext<'_>, review: &Html) -> Html {
         let inputs = html! {
             (review)
             div #files {
@@ -52,7 +53,7 @@ impl YamlDraft {
             template #file { (editor(0, "", "")) }
             p #unread.note.bad role="alert" hidden {}
             div.acts {
-                button.primary[review.0.is_empty()] formnovalidate { (if review.0.is_empty() { "Check" } else { "Check again" }) }
+                button.primary[is_blank(review)] formnovalidate { (if is_blank(review) { "Check" } else { "Check again" }) }
                 label #choose hidden { "Add files, or drop them anywhere" input type="file" multiple accept=".yaml,.yml,.json"; }
             }
         };
@@ -60,7 +61,7 @@ impl YamlDraft {
     }
 }
 
-fn editor(number: usize, name: &str, text: &str) -> Markup {
+fn editor(number: usize, name: &str, text: &str) -> Html {
     html! { div.file {
         input type="hidden" name={ "name" (number) } value=(name);
         // Browsers drop the first line end of a text area.

@@ -1,7 +1,7 @@
 //! Shows the validation errors of a draft, each at its line in a numbered listing.
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::components::text::{count_with_noun, prose};
 
@@ -9,7 +9,7 @@ use crate::components::text::{count_with_noun, prose};
 const WHOLE_LINES_MAX: usize = 120;
 const CONTEXT_LINES: u64 = 5;
 
-pub(super) fn render(files: &[pb::DocumentFile], errors: &[pb::DocumentError]) -> Markup {
+pub(super) fn render(files: &[pb::DocumentFile], errors: &[pb::DocumentError]) -> Html {
     html! {
         div.note.alarm.bad role="alert" {
             p { b { (count_with_noun(errors.len() as u64, "error")) } " must be fixed before you can publish." }
@@ -30,7 +30,7 @@ pub(super) fn render(files: &[pb::DocumentFile], errors: &[pb::DocumentError]) -
 }
 
 /// Renders a file with its errors. An error beyond the end appears at the last line.
-pub(super) fn annotated_listing(file: usize, text: &str, errors: &[&pb::DocumentError]) -> Markup {
+pub(super) fn annotated_listing(file: usize, text: &str, errors: &[&pb::DocumentError]) -> Html {
     let lines = text.lines().count();
     let line_of = |error: &pb::DocumentError| error.line.clamp(1, lines.max(1) as u64);
     let is_shown = |number: u64| {
@@ -47,6 +47,6 @@ pub(super) fn annotated_listing(file: usize, text: &str, errors: &[&pb::Document
     } } }
 }
 
-fn error_message(error: &pb::DocumentError) -> Markup {
+fn error_message(error: &pb::DocumentError) -> Html {
     html! { @if !error.path.is_empty() { code { (error.path) } ": " } (prose(&error.message)) }
 }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use super::draft::YamlDraft;
@@ -21,7 +21,7 @@ use crate::pages::audience;
 /// A preview evaluates every customer. Proxies commonly give up after a minute.
 pub(crate) const PREVIEW_TIMEOUT: Duration = Duration::from_secs(50);
 
-pub(super) async fn render(api: &ConsoleApi, draft: &YamlDraft) -> Result<Markup, Status> {
+pub(super) async fn render(api: &ConsoleApi, draft: &YamlDraft) -> Result<Html, Status> {
     if draft.files.is_empty() {
         return Ok(
             html! { p.note.wait role="alert" { "There is nothing to check: write a document below, or drop a file." } },
@@ -94,7 +94,7 @@ pub(super) async fn render(api: &ConsoleApi, draft: &YamlDraft) -> Result<Markup
 }
 
 /// Renders the changes that other users have published to a document since the editing began.
-pub(crate) async fn concurrent_changes(api: &ConsoleApi, published: &pb::Definition, base_version: u64) -> Markup {
+pub(crate) async fn concurrent_changes(api: &ConsoleApi, published: &pb::Definition, base_version: u64) -> Html {
     let then =
         if base_version == 0 { None } else { api.document(&published.kind, &published.id, base_version).await.ok() };
     html! { section.sheet {
@@ -115,7 +115,7 @@ pub(crate) async fn concurrent_changes(api: &ConsoleApi, published: &pb::Definit
 pub(crate) fn effect_on_customers(
     preview: Result<&pb::PreviewResponse, &Status>,
     changes: &[pb::DocumentChange],
-) -> Markup {
+) -> Html {
     let journeys = match preview {
         Ok(preview) => &preview.journeys,
         Err(status) => {

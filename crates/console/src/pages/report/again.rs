@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::{RateKind, open_rate};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::opens::unopened;
 use super::{ReportView, people};
@@ -14,7 +14,7 @@ use crate::pages::journey::variants;
 const TITLE: &str = "Send again to those who did not open";
 const NAME_SUFFIX: &str = " again";
 
-pub(super) fn button() -> Markup {
+pub(super) fn button() -> Html {
     html! { button.primary popovertarget="again" { (TITLE) } }
 }
 
@@ -25,7 +25,7 @@ pub(super) fn dialog(
     view: &ReportView<'_>,
     name: &str,
     journey: &pb::Journey,
-) -> Option<Markup> {
+) -> Option<Html> {
     let rates = &view.broadcast.rates;
     open_rate(rates)
         .filter(|rate| rate.count < rate.base && context.visitor.may_call(FormAction::CreateDraft.method()))?;

@@ -3,9 +3,9 @@
 mod anchors;
 
 use axum::http::header::CONTENT_SECURITY_POLICY;
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{self, IntoResponse, Response};
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tonic::Status;
 
 use self::anchors::{Anchor, anchors, with_ranks};
@@ -59,7 +59,7 @@ impl MessagePreview {
     }
 
     /// Renders the message. `links` begins with the most clicked.
-    pub(super) fn render(&self, links: &[pb::Count]) -> Markup {
+    pub(super) fn render(&self, links: &[pb::Count]) -> Html {
         let pb::TemplatePreview { subject, from, text, html, .. } = &self.message;
         let ranked = links.iter().zip(1..=RANKED_MAX);
         let address =
@@ -79,7 +79,7 @@ impl MessagePreview {
 pub(crate) async fn ranked_html(visitor: &ConsoleVisitor, address: &PageUrl) -> Result<Response, ConsoleError> {
     let html = preview(&visitor.api, address).await?.html;
     let ranked = with_ranks(&html, |name| (1..=RANKED_MAX).find(|rank| address.get(&rank.to_string()) == name));
-    Ok(([(CONTENT_SECURITY_POLICY, PREVIEW_CSP)], Html(ranked + RANK_STYLE)).into_response())
+    Ok(([(CONTENT_SECURITY_POLICY, PREVIEW_CSP)], response::Html(ranked + RANK_STYLE)).into_response())
 }
 
 /// Returns the first message step of a variant, or of the journey if `split` is empty.

@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::RateKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::email::MessagePreview;
 use super::{ReportView, people};
@@ -11,7 +11,7 @@ use crate::components::text::{decimal, number, to_f64};
 /// The links that are shown at first, and marked in the email.
 pub(super) const RANKED_MAX: usize = 5;
 
-pub(super) fn render(view: &ReportView<'_>, preview: Option<&MessagePreview>) -> Markup {
+pub(super) fn render(view: &ReportView<'_>, preview: Option<&MessagePreview>) -> Html {
     let Some(clicked) = RateKind::Clicked.find(&view.report.rates) else { return html! {} };
     let links = &view.figures.links;
     let (first, others) = links.split_at(links.len().min(RANKED_MAX));
@@ -32,7 +32,7 @@ pub(super) fn render(view: &ReportView<'_>, preview: Option<&MessagePreview>) ->
     } }
 }
 
-fn row(link: &pb::Count, rank: usize, text: Option<&str>, clickers: u64) -> Markup {
+fn row(link: &pb::Count, rank: usize, text: Option<&str>, clickers: u64) -> Html {
     let address = link.name.split_once("://").map_or(link.name.as_str(), |(_, address)| address);
     let clickers = clickers.max(link.count).max(1);
     html! { li {

@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::RateKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ReportView;
 use crate::components::campaigns::percentage;
@@ -27,7 +27,7 @@ const COLUMNS: [(RateKind, &str); 6] = [
     (RateKind::Complained, "Complaints"),
 ];
 
-pub(super) fn render(view: &ReportView<'_>) -> Markup {
+pub(super) fn render(view: &ReportView<'_>) -> Html {
     let pb::BroadcastReport { rates, mailbox_providers, .. } = view.report;
     if mailbox_providers.is_empty() {
         return html! {};

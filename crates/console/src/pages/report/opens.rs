@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::{RateKind, open_rate};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ReportView;
 use crate::components::campaigns::percentage;
@@ -10,7 +10,7 @@ use crate::components::text::{number, to_f64};
 
 /// Renders nothing if opens were not tracked, or were counted before data format 10, which tells people from
 /// machines.
-pub(super) fn render(view: &ReportView<'_>) -> Markup {
+pub(super) fn render(view: &ReportView<'_>) -> Html {
     let rates = &view.report.rates;
     let Some((people, machines)) = RateKind::OpenedByPeople.find(rates).zip(RateKind::OpenedByMachines.find(rates))
     else {

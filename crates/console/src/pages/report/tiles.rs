@@ -2,14 +2,14 @@
 
 use baton_wire::pb::v1 as pb;
 use baton_wire::rates::RateKind;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ReportView, people};
 use crate::components::campaigns::percentage;
 use crate::components::earnings::priced;
 use crate::components::text::{count_with_noun, number};
 
-pub(super) fn render(view: &ReportView<'_>) -> Markup {
+pub(super) fn render(view: &ReportView<'_>) -> Html {
     html! { @if !view.report.rates.is_empty() {
         section.sheet.rates aria-label="Results" {
             (opened(view))
@@ -24,19 +24,19 @@ pub(super) fn render(view: &ReportView<'_>) -> Markup {
     } }
 }
 
-fn opened(view: &ReportView<'_>) -> Markup {
+fn opened(view: &ReportView<'_>) -> Html {
     match RateKind::OpenedByPeople.find(&view.report.rates) {
         Some(rate) => share("Opened", rate, &format!("{}, without machines", people(rate.count))),
         None => of_people(view, RateKind::Opened, "Opened"),
     }
 }
 
-fn of_people(view: &ReportView<'_>, kind: RateKind, label: &str) -> Markup {
+fn of_people(view: &ReportView<'_>, kind: RateKind, label: &str) -> Html {
     kind.find(&view.report.rates)
         .map_or_else(|| missing(label, "Not tracked"), |rate| share(label, rate, &people(rate.count)))
 }
 
-fn orders(view: &ReportView<'_>) -> Markup {
+fn orders(view: &ReportView<'_>) -> Html {
     let pb::BroadcastReport { rates, window_days, is_window_closed, .. } = view.report;
     let so_far = if *is_window_closed { "" } else { ", so far" };
     let window = format!("within {}{so_far}", count_with_noun((*window_days).into(), "day"));
@@ -47,7 +47,7 @@ fn orders(view: &ReportView<'_>) -> Markup {
     }
 }
 
-fn revenue(view: &ReportView<'_>) -> Markup {
+fn revenue(view: &ReportView<'_>) -> Html {
     let Some(rate) = RateKind::Revenue.find(&view.report.rates) else { return missing("Revenue", "Not measured") };
     let amount = |amount| priced(amount, &view.report.currency);
     let usual = rate.usual.map_or_default(|usual| format!(", usually {}", amount(usual)));
@@ -55,7 +55,7 @@ fn revenue(view: &ReportView<'_>) -> Markup {
     tile("Revenue", rate, &amount(rate.amount.unwrap_or_default()), "credited", &remark)
 }
 
-fn delivered(view: &ReportView<'_>) -> Markup {
+fn delivered(view: &ReportView<'_>) -> Html {
     html! { @for (kind, label) in [(RateKind::Delivered, "Delivered"), (RateKind::NotBounced, "Not bounced")] {
         @if let Some(rate) = kind.find(&view.report.rates) {
             (share(label, rate, &format!("{} of {}", number(rate.count), count_with_noun(rate.base, view.noun))))
@@ -63,7 +63,7 @@ fn delivered(view: &ReportView<'_>) -> Markup {
     } }
 }
 
-fn bounced(view: &ReportView<'_>) -> Markup {
+fn bounced(view: &ReportView<'_>) -> Html {
     let lost = match view.figures.undelivered {
         0 => String::new(),
         count => format!("; {} more did not arrive", number(count)),
@@ -73,12 +73,12 @@ fn bounced(view: &ReportView<'_>) -> Markup {
     } }
 }
 
-fn share(label: &str, rate: &pb::Rate, remark: &str) -> Markup {
+fn share(label: &str, rate: &pb::Rate, remark: &str) -> Html {
     let usual = rate.usual.map_or_default(|usual| format!("usually {}", percentage(rate, usual)));
     tile(label, rate, &percentage(rate, rate.value), &usual, remark)
 }
 
-fn tile(label: &str, rate: &pb::Rate, value: &str, beside: &str, remark: &str) -> Markup {
+fn tile(label: &str, rate: &pb::Rate, value: &str, beside: &str, remark: &str) -> Html {
     html! { div {
         p.apart { span.soft { (label) } (comparison(rate)) }
         p { b { (value) } " " span.soft { (beside) } }
@@ -86,12 +86,12 @@ fn tile(label: &str, rate: &pb::Rate, value: &str, beside: &str, remark: &str) -
     } }
 }
 
-fn missing(label: &str, why: &str) -> Markup {
+fn missing(label: &str, why: &str) -> Html {
     html! { div { p.apart { span.soft { (label) } } p.unmeasured { (why) } } }
 }
 
 /// Renders how the rate compares with the usual one. Its colour says whether that direction is welcome.
-fn comparison(rate: &pb::Rate) -> Markup {
+fn comparison(rate: &pb::Rate) -> Html {
     let harms = [RateKind::Bounced, RateKind::Unsubscribed, RateKind::Complained];
     let is_higher = rate.comparison == "higher";
     let is_welcome = is_higher != harms.iter().any(|kind| kind.name() == rate.name);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use baton_wire::pb::v1 as pb;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{ReportView, people};
 use crate::components::stats::{customers, reason};
@@ -38,7 +38,7 @@ pub(super) fn total(figures: &pb::Figures) -> u64 {
     causes(figures).map(|cause| cause.count).sum::<u64>() + figures.dead
 }
 
-pub(super) fn render(view: &ReportView<'_>) -> Markup {
+pub(super) fn render(view: &ReportView<'_>) -> Html {
     let id = &view.broadcast.id;
     let mut causes: Vec<_> = causes(view.figures).collect();
     causes.sort_by_key(|cause| (is_failure(cause), Reverse(cause.count)));
@@ -69,7 +69,7 @@ pub(super) fn render(view: &ReportView<'_>) -> Markup {
 }
 
 /// Renders a cause, which expands to example customers.
-fn row(journey: &str, cause: &pb::Count) -> Markup {
+fn row(journey: &str, cause: &pb::Count) -> Html {
     let known = CAUSES.iter().find(|(name, ..)| *name == cause.name);
     let label = known.map_or_else(|| reason(&cause.name), |(_, label, _)| (*label).to_owned());
     let advice = known.map_or("", |(.., advice)| advice);

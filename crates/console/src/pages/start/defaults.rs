@@ -4,7 +4,7 @@
 use baton_journey::text::edit::{self, NotEditableError};
 use baton_journey::text::path::DocumentPath;
 use baton_wire::pb::admin::v1 as admin;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 use tonic::Status;
 
@@ -31,7 +31,7 @@ pub(super) async fn inputs(
     visitor: &ConsoleVisitor,
     brand: &Value,
     settings: &admin::Settings,
-) -> Result<Markup, Status> {
+) -> Result<Html, Status> {
     let zone = &settings.fallback_zone;
     let tracking = brand.get(TRACKING);
     let current = tracking.map(|tracking| ["opens", "clicks"].map(|field| tracking[field] == true));
