@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 
-use crate::group::ticks::TickDelays;
 use crate::snapshot::local::LocalSnapshots;
 
 /// The timeouts, threads, checkpoints and snapshots of all Raft groups on a node.
@@ -79,8 +78,8 @@ pub const ELECTION_TIMEOUT_MAX_MS: RangeInclusive<u64> = READ_LEASE_MS..=120_000
 
 /// With fewer heartbeats per election timeout, a single lost packet could start an election.
 const HEARTBEATS_PER_ELECTION_MIN: u64 = 3;
-/// The share of `heartbeat_ms` that openraft gets as its interval. It sends a heartbeat only at the first tick after
-/// the interval, and that delay makes up the rest.
+/// The share of `heartbeat_ms` that openraft gets as its interval. The runtime delays its timers until they end
+/// together, which makes up the rest.
 const HEARTBEAT_DUE_PERCENT: u64 = 90;
 /// The most threads of one pool. More would only contend with each other.
 const THREADS_MAX: usize = 64;
@@ -91,14 +90,12 @@ impl ConsensusConfig {
         Duration::from_millis(self.election_timeout_max_ms)
     }
 
-    /// Returns how long a leader may be silent before its followers resume their election timers (ticks), which are
-    /// paused to save CPU.
+    /// Returns how long a leader may be silent before the other followers stop waiting for the preferred successor.
     ///
-    /// The preferred successor, the follower that should lead next, starts its election at most one lease plus the
-    /// longest election timeout later. The other followers wait until then.
-    pub(crate) fn tick_delays(&self) -> TickDelays {
-        let successor = Duration::from_millis(self.election_timeout_min_ms) / 2;
-        TickDelays { successor, others: self.lease() + Duration::from_millis(self.election_timeout_max_ms) + successor }
+    /// The successor starts its election after at most one lease plus the longest election timeout, and gets half the
+    /// shortest timeout to win it.
+    pub(crate) fn successor_head_start(&self) -> Duration {
+        self.lease() + Duration::from_millis(self.election_timeout_max_ms + self.election_timeout_min_ms / 2)
     }
 
     /// Validates the settings and converts them for openraft.

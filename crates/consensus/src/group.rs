@@ -21,9 +21,9 @@ pub(crate) mod read_failures;
 pub mod rebuild;
 mod scan;
 pub mod scrub;
+mod succession;
 #[cfg(test)]
 pub(crate) mod tests;
-pub(crate) mod ticks;
 
 use std::future::{Future, IntoFuture};
 use std::pin::Pin;
@@ -51,7 +51,7 @@ use self::error::{GroupProposeError, GroupReadError};
 use self::freshness::FreshnessTracker;
 use self::leadership::GroupLeadership;
 use self::read_failures::{MonitoredRecords, ReadFailureTracker};
-use self::ticks::{LeaderContact, Succession};
+use self::succession::{LeaderContact, Succession};
 use crate::config::READ_LEASE_MS;
 use crate::network::incoming_snapshot::IncomingSnapshot;
 use crate::state_machine::StateMachine;
@@ -316,7 +316,7 @@ impl GroupHandle {
 
     /// Returns whether another replica should start an election before this one does.
     fn yields_to_successor(&self) -> bool {
-        self.preferred_successor().is_some_and(|successor| successor != self.inner.replica_id)
+        !self.is_leader() && self.preferred_successor().is_some_and(|successor| successor != self.inner.replica_id)
     }
 
     fn is_leader(&self) -> bool {

@@ -22,3 +22,4 @@ pub(crate) mod send_snapshot;
 #[cfg(test)]
 mod tests;
 pub mod transport;
+mod unnamed_transfer;

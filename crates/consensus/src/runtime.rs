@@ -1,7 +1,7 @@
 //! The async runtime for openraft: tokio, with long sleeps aligned so that they end together.
 //!
-//! Each group has its own tick timer. Without alignment, a node with many groups would wake a thousand times a second,
-//! and wake-ups are most of the cost of an idle node.
+//! Each group has its own timers for heartbeats and elections. Without alignment, a node with many groups would wake a
+//! thousand times a second, and wake-ups are most of the cost of an idle node.
 
 use std::future::Future;
 use std::sync::LazyLock;
@@ -16,9 +16,8 @@ use openraft::{AsyncRuntime, OptionalSend, TokioInstant};
 /// heartbeat interval.
 const STEP: Duration = Duration::from_millis(75);
 
-/// Shorter sleeps are not aligned. This is just below openraft's tick interval, which is a fifth of its heartbeat
-/// interval: 27 ms by default.
-const LONG_SLEEP_MIN: Duration = Duration::from_millis(25);
+/// Shorter sleeps are not aligned. This is below openraft's heartbeat interval, which is 135 ms by default.
+const LONG_SLEEP_MIN: Duration = Duration::from_millis(110);
 
 /// Delegates to tokio, but rounds the deadlines of long sleeps up to shared instants.
 #[derive(Debug)]
@@ -51,9 +50,7 @@ impl AsyncRuntime for CoalescingRuntime {
     }
 
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        static FIRST: LazyLock<TokioInstant> = LazyLock::new(TokioInstant::now);
-        let is_long = deadline.saturating_duration_since(TokioInstant::now()) >= LONG_SLEEP_MIN;
-        TokioRuntime::sleep_until(if is_long { *FIRST + round_up_to_step(deadline - *FIRST) } else { deadline })
+        TokioRuntime::sleep_until(align(deadline))
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
@@ -61,7 +58,8 @@ impl AsyncRuntime for CoalescingRuntime {
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout_at(deadline, future)
+        // openraft's timers wait here.
+        TokioRuntime::timeout_at(align(deadline), future)
     }
 
     fn is_panic(join_error: &Self::JoinError) -> bool {
@@ -81,6 +79,12 @@ impl AsyncRuntime for CoalescingRuntime {
     }
 }
 
+fn align(deadline: TokioInstant) -> TokioInstant {
+    static FIRST: LazyLock<TokioInstant> = LazyLock::new(TokioInstant::now);
+    let is_long = deadline.saturating_duration_since(TokioInstant::now()) >= LONG_SLEEP_MIN;
+    if is_long { *FIRST + round_up_to_step(deadline - *FIRST) } else { deadline }
+}
+
 fn round_up_to_step(since_first: Duration) -> Duration {
     let steps = since_first.as_nanos().div_ceil(STEP.as_nanos());
     STEP.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX))
@@ -92,7 +96,7 @@ mod tests {
 
     #[tokio::test]
     async fn long_sleeps_end_together_and_never_early() {
-        let durations = [27, 60, 74, 150, 1_000].map(Duration::from_millis);
+        let durations = [135, 150, 224, 1_000].map(Duration::from_millis);
         let first = CoalescingRuntime::sleep(LONG_SLEEP_MIN * 2).deadline();
         for duration in durations {
             let earliest = tokio::time::Instant::now() + duration;

@@ -9,8 +9,9 @@
 //! its group because that starts an election. If it already leads, it continues until leadership is transferred.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_model::ids::ReplicaId;
@@ -50,6 +51,14 @@ pub(crate) struct Candidacy {
     eligibility: LeaderEligibility,
     allowed: watch::Receiver<bool>,
     may_vote: Arc<AtomicBool>,
+    gate: Arc<Mutex<ElectionGate>>,
+}
+
+/// The two conditions for starting an election, which different tasks update.
+#[derive(Default)]
+struct ElectionGate {
+    is_eligible: bool,
+    yields_to_successor: bool,
 }
 
 /// The initial membership of a group that is not initialised yet.
@@ -78,7 +87,14 @@ impl Candidacy {
         };
         let CandidacyRules { eligibility, allowed, restarted, lease } = rules;
         let raft = raft.clone();
-        let candidacy = Self { raft, replica, eligibility, allowed, may_vote: Arc::new(AtomicBool::new(!restarted)) };
+        let candidacy = Self {
+            raft,
+            replica,
+            eligibility,
+            allowed,
+            may_vote: Arc::new(AtomicBool::new(!restarted)),
+            gate: Arc::default(),
+        };
         let is_sole_voter = candidacy.is_sole_voter(bootstrap.as_ref());
         if is_sole_voter {
             candidacy.may_vote.store(true, Ordering::Release);
@@ -102,6 +118,21 @@ impl Candidacy {
         self.eligibility == LeaderEligibility::Always || *self.allowed.borrow() || self.is_sole_voter(None)
     }
 
+    /// Postpones this replica's elections in favour of the preferred successor's, or resumes them.
+    pub(super) fn yield_to_successor(&self, yields: bool) {
+        self.update_gate(|gate| gate.yields_to_successor = yields);
+    }
+
+    fn update_gate(&self, change: impl FnOnce(&mut ElectionGate)) {
+        let mut gate = self.gate.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut gate);
+        let is_open = gate.is_eligible && !gate.yields_to_successor;
+        // Setting the switch wakes the group, even if its value stays the same.
+        if self.raft.runtime_config().is_elect_enabled() != is_open {
+            self.raft.runtime_config().elect(is_open);
+        }
+    }
+
     fn is_sole_voter(&self, bootstrap: Option<&PendingBootstrap>) -> bool {
         match bootstrap {
             Some(bootstrap) => bootstrap.members.keys().eq([&self.replica.0]),
@@ -113,7 +144,7 @@ impl Candidacy {
     /// to wait.
     async fn apply_rules(&self, bootstrap: Option<PendingBootstrap>) -> Result<Option<PendingBootstrap>, String> {
         let may_lead = self.may_lead() || self.is_sole_voter(bootstrap.as_ref());
-        self.raft.runtime_config().elect(may_lead && self.may_vote());
+        self.update_gate(|gate| gate.is_eligible = may_lead && self.may_vote());
         match bootstrap {
             Some(bootstrap) if may_lead => self.bootstrap(bootstrap).await.map(|()| None),
             bootstrap => Ok(bootstrap),

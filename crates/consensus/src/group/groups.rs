@@ -22,7 +22,7 @@ use super::error::{CreateGroupError, OpenGroupsError, RetireError};
 use super::failure::GroupFatalError;
 use super::freshness::FreshnessTracker;
 use super::leadership::watch_leadership;
-use super::ticks::{self, LeaderContact, Succession};
+use super::succession::{self, LeaderContact, Succession};
 use super::{GroupHandle, RaftHandle, SharedGroupState};
 use crate::config::ConsensusConfig;
 use crate::log_store::LogStore;
@@ -168,7 +168,7 @@ impl RaftGroups {
             stop: watch::Sender::new(false),
             scheduler: Mutex::default(),
         });
-        inner.runtime.spawn(ticks::run(Arc::downgrade(&inner), inner.config.tick_delays(), inner.stop.subscribe()));
+        inner.runtime.spawn(succession::run(Arc::downgrade(&inner), inner.config.clone(), inner.stop.subscribe()));
         let scheduler = tokio::spawn(checkpoint::run(Arc::downgrade(&inner), inner.stop.subscribe()));
         *inner.scheduler.lock().unwrap_or_else(PoisonError::into_inner) = Some(scheduler);
         Ok(Self { inner })

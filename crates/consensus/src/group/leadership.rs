@@ -44,10 +44,8 @@ pub(super) fn watch_leadership(
         while metrics.changed().await.is_ok() {
             let now = leadership_from_metrics(&metrics.borrow_watched());
             if matches!(now, GroupLeadership::Leading { .. }) && *leadership.borrow() != now {
-                // Ticks are paused on followers to save CPU, but a leader needs them for heartbeats.
-                raft.runtime_config().tick(true);
-                // openraft accepts no entry until a quorum has acknowledged a heartbeat, so send one without waiting
-                // for a tick. An error means that the group is stopping, which is handled below.
+                // openraft accepts no entry until a quorum has acknowledged a heartbeat, so send one at once. An error
+                // means that the group is stopping, which is handled below.
                 let _ = raft.trigger().heartbeat().await;
             }
             leadership.send_if_modified(|before| std::mem::replace(before, now.clone()) != now);

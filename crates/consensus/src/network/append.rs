@@ -13,11 +13,11 @@ use futures::future::BoxFuture;
 use futures::stream::{BoxStream, FuturesOrdered, Stream, StreamExt, unfold};
 use openraft::OptionalSend;
 use openraft::errors::RPCError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult};
-use tokio::time::{Instant, timeout_at};
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::peer::{RaftCallError, RaftPeerClient, decode, encode, unexpected};
-use crate::type_config::{LogId, TypeConfig};
+use crate::type_config::TypeConfig;
 
 /// Requests of one stream that may be in flight. Each carries at most about 1 MiB of entries.
 pub(super) const IN_FLIGHT_MAX: usize = 16;
@@ -28,12 +28,16 @@ const RESPONSE_WAIT_MAX: Duration = Duration::from_secs(5);
 /// no caller waits for, and heartbeats carry it too.
 const COMMIT_LINGER: Duration = Duration::from_millis(50);
 
+/// A member's response to an append request.
+pub(super) type Appended = openraft::raft::AppendResult<TypeConfig>;
 type AppendRequest = AppendEntriesRequest<TypeConfig>;
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type AppendResult = Result<Appended, RPCError<TypeConfig>>;
 
 /// Sends the requests of `input` and yields their responses in order, ending after the first failure. Entries that the
 /// member is known to have are replaced by an empty request that checks for the last of them.
-pub(super) fn stream<S>(peer: &RaftPeerClient, input: S) -> BoxStream<'_, AppendResult>
+///
+/// A heartbeat fails after `heartbeat_wait`, because openraft sends the next one only when its stream has ended.
+pub(super) fn stream<S>(peer: &RaftPeerClient, input: S, heartbeat_wait: Duration) -> BoxStream<'_, AppendResult>
 where
     S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
 {
@@ -45,6 +49,7 @@ where
         is_first_request: true,
         in_flight: FuturesOrdered::new(),
         exhausted: false,
+        heartbeat_deadline: Instant::now() + heartbeat_wait,
     };
     unfold(Some(session), |session| async move {
         let mut session = session?;
@@ -80,6 +85,7 @@ struct AppendSession<'s, S> {
     is_first_request: bool,
     in_flight: FuturesOrdered<BoxFuture<'static, AppendResult>>,
     exhausted: bool,
+    heartbeat_deadline: Instant,
 }
 
 impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
@@ -87,6 +93,7 @@ impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
     async fn next_response(&mut self) -> Option<AppendResult> {
         loop {
             let has_room = !self.exhausted && self.in_flight.len() < IN_FLIGHT_MAX;
+            let awaits_heartbeat = self.exhausted && self.lane.is_none() && !self.in_flight.is_empty();
             tokio::select! {
                 biased;
                 Some(response) = self.in_flight.next() => return Some(response),
@@ -98,6 +105,9 @@ impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
                     }
                     None => self.exhausted = true,
                 },
+                () = sleep_until(self.heartbeat_deadline), if awaits_heartbeat => {
+                    return Some(Err(RaftCallError::other("no response to a heartbeat").into()));
+                }
                 else => return None,
             }
         }
@@ -125,10 +135,7 @@ impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
                 Ok(Err(_)) => return Err(RaftCallError::other("the connection to the peer has closed").into()),
                 Err(_) => return Err(RaftCallError::Other(format!("no response within {RESPONSE_WAIT_MAX:?}")).into()),
             };
-            match body {
-                Body::Appended(bytes) => Ok(decode(&bytes)?),
-                other => Err(unexpected(other).into()),
-            }
+            Ok(decode_result(body)?)
         }));
         Ok(())
     }
@@ -143,32 +150,8 @@ impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
     }
 }
 
-/// Converts a result of openraft's streaming API into a response of its single-request API. `last` is the last entry
-/// that the request covered.
-pub(super) fn to_append_response(
-    appended: &StreamAppendResult<TypeConfig>,
-    last: Option<LogId>,
-) -> AppendEntriesResponse<TypeConfig> {
-    match appended {
-        Ok(matched) if *matched == last => AppendEntriesResponse::Success,
-        Ok(matched) => AppendEntriesResponse::PartialSuccess(*matched),
-        Err(StreamAppendError::Conflict(_)) => AppendEntriesResponse::Conflict,
-        Err(StreamAppendError::HigherVote(vote)) => AppendEntriesResponse::HigherVote(*vote),
-    }
-}
-
-/// The inverse of [`to_append_response`]. `prev` is the entry before those of the request.
-pub(super) fn to_stream_result(
-    response: &AppendEntriesResponse<TypeConfig>,
-    prev: Option<LogId>,
-    last: Option<LogId>,
-) -> StreamAppendResult<TypeConfig> {
-    match response {
-        AppendEntriesResponse::Success => Ok(last),
-        AppendEntriesResponse::PartialSuccess(matched) => Ok(*matched),
-        AppendEntriesResponse::Conflict => {
-            Err(StreamAppendError::Conflict(prev.expect("an append without a predecessor never conflicts")))
-        }
-        AppendEntriesResponse::HigherVote(vote) => Err(StreamAppendError::HigherVote(*vote)),
-    }
+/// Decodes the response to an append request.
+pub(super) fn decode_result(response: Body) -> Result<Appended, RaftCallError> {
+    let Body::Appended(bytes) = response else { return Err(unexpected(response)) };
+    Ok(decode::<StreamAppendResult<TypeConfig>>(&bytes)?.map_err(Into::into))
 }

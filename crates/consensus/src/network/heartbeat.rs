@@ -8,9 +8,10 @@
 use std::time::Duration;
 
 use openraft::errors::RaftError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use tokio::time::timeout;
 
+use super::append::Appended;
 use crate::group::RaftHandle;
 use crate::type_config::{LogId, TypeConfig, Vote};
 
@@ -23,7 +24,7 @@ const OPENRAFT_WAIT_MAX: Duration = Duration::from_millis(10);
 pub(super) async fn append(
     raft: &RaftHandle,
     request: AppendEntriesRequest<TypeConfig>,
-) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
+) -> Result<Appended, RaftError<TypeConfig>> {
     let leader = request.vote;
     let matched = request.prev_log_id;
     let is_heartbeat = request.entries.is_empty();
@@ -33,7 +34,7 @@ pub(super) async fn append(
     }
     match timeout(OPENRAFT_WAIT_MAX, &mut response).await {
         Ok(response) => response,
-        Err(_) if can_acknowledge(raft, leader, matched).await => Ok(AppendEntriesResponse::Success),
+        Err(_) if can_acknowledge(raft, leader, matched).await => Ok(Ok(matched)),
         Err(_) => response.await,
     }
 }

@@ -17,16 +17,17 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{BoxStream, StreamExt, unfold};
 use openraft::alias::SnapshotOf;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::{AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, VoteRequest, VoteResponse};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::append::{IN_FLIGHT_MAX, to_stream_result};
-use super::heartbeat;
+use super::append::{Appended, IN_FLIGHT_MAX};
 use super::incoming_snapshot::{IncomingSnapshot, ReceiveStatus};
 use super::link::estimated_size;
 use super::peer::LeaderTransferBody;
 use super::transport::{RaftInbox, TransportError};
+use super::{heartbeat, unnamed_transfer};
 use crate::codec;
 use crate::group::GroupHandle;
 use crate::group::freshness::CommitNotice;
@@ -196,7 +197,7 @@ async fn serve_lane(
             group.record_leader_contact(notice);
         }
         let body = match result {
-            Ok(result) => encode(&result).map_or_else(Body::Refusal, Body::Appended),
+            Ok(result) => append_response(result).unwrap_or_else(Body::Refusal),
             Err(fatal) => Body::Refusal(failed(&fatal.to_string())),
         };
         if responses.send(MessageHeader { id, ..header.clone() }.response(body)).await.is_err() {
@@ -212,15 +213,14 @@ async fn serve(group: &GroupHandle, body: Body) -> Result<Body, Refusal> {
     match body {
         Body::Append(bytes) => {
             let request: AppendEntriesRequest<TypeConfig> = decode(&bytes)?;
-            let prev = request.prev_log_id;
-            let last = request.entries.last().map(|entry| entry.log_id).or(prev);
+
             let notice = CommitNotice::from_request(&request);
-            let response = heartbeat::append(raft, request).await.map_err(|fatal| stopped(fatal.to_string()))?;
-            let result = to_stream_result(&response, prev, last);
+            let result = heartbeat::append(raft, request).await.map_err(|fatal| stopped(fatal.to_string()))?;
+
             if result.is_ok() {
                 group.record_leader_contact(notice);
             }
-            Ok(Body::Appended(encode(&result)?))
+            append_response(result)
         }
         Body::Vote(bytes) => {
             let request = vote_request(group, &bytes)?;
@@ -245,6 +245,11 @@ async fn serve(group: &GroupHandle, body: Body) -> Result<Body, Refusal> {
     }
 }
 
+fn append_response(result: Appended) -> Result<Body, Refusal> {
+    let result: StreamAppendResult<TypeConfig> = result.map_err(Into::into);
+    encode(&result).map(Body::Appended)
+}
+
 /// Encodes the response to a candidate. A replica that rejects the candidate stops delaying its own election.
 fn vote_response(group: &GroupHandle, response: &VoteResponse<TypeConfig>) -> Result<Body, Refusal> {
     if !response.vote_granted {
@@ -256,8 +261,9 @@ fn vote_response(group: &GroupHandle, response: &VoteResponse<TypeConfig>) -> Re
 /// Decodes a vote request. Refuses it right after a restart, when the replica has forgotten which leader it granted a
 /// lease.
 fn vote_request(group: &GroupHandle, bytes: &Bytes) -> Result<VoteRequest<TypeConfig>, Refusal> {
-    let request: VoteRequest<TypeConfig> = decode(bytes)?;
-    if !request.leadership_transfer && !group.inner().may_vote() {
+    let own_vote = || group.inner().raft.server_metrics().borrow_watched().vote;
+    let request = decode(bytes).or_else(|refusal| unnamed_transfer::decode(bytes, own_vote()).ok_or(refusal))?;
+    if request.leadership_transfer_from.is_none() && !group.inner().may_vote() {
         return Err(refusal(
             Code::NotVotingYet,
             "this replica started less than one lease period ago and cannot vote yet",

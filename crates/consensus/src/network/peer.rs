@@ -14,8 +14,8 @@ use openraft::alias::{SnapshotOf, VoteOf};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{AnyError, OptionalSend};
 use serde::Serialize;
@@ -107,25 +107,19 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let response = self.call(Body::Append(encode(&request)?), &option).await?;
-        let Body::Appended(bytes) = response else { return Err(unexpected(response).into()) };
-        let appended: StreamAppendResult<TypeConfig> = decode(&bytes)?;
-        Ok(append::to_append_response(
-            &appended,
-            request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id),
-        ))
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
+        Ok(append::decode_result(self.call(Body::Append(encode(&request)?), &option).await?)?)
     }
 
     fn stream_append<S>(
         &mut self,
         input: S,
-        _option: RPCOption,
+        option: RPCOption,
     ) -> BoxFuture<'_, Result<AppendResults<'_>, OpenraftRpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        Box::pin(async move { Ok(append::stream(self, input)) })
+        Box::pin(async move { Ok(append::stream(self, input, option.hard_ttl())) })
     }
 
     async fn vote(
@@ -185,7 +179,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
 }
 
 /// The responses to a stream of append requests, in order.
-type AppendResults<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, OpenraftRpcError>>;
+type AppendResults<'s> = BoxStream<'s, Result<AppendResult<TypeConfig>, OpenraftRpcError>>;
 
 /// openraft's error for a failed request.
 type OpenraftRpcError = RPCError<TypeConfig>;

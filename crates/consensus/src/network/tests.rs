@@ -14,6 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::peer::LeaderTransferBody;
+use super::unnamed_transfer;
 use crate::codec::{decode, encode};
 use crate::snapshot::SnapshotMeta;
 use crate::type_config::{LogId, MemberLocation, RaftLogEntry, RaftPayload, TypeConfig, Vote};
@@ -87,6 +88,12 @@ fn golden_bytes_of_vote_requests() {
     let mut request = VoteRequest::<TypeConfig>::new(Vote::new(5, CANDIDATE), Some(id(4, 300)));
     check(&request, "0105010c000104ac0200");
     // An election that a leadership transfer has triggered.
-    request.leadership_transfer = true;
-    check(&request, "0105010c000104ac0201");
+    let leader = Vote::new_committed(4, LEADER);
+    request.leadership_transfer_from = Some(leader);
+    check(&request, "0105010c000104ac020104010b01");
+
+    let of_last_release = hex::decode("0105010c000104ac0201").unwrap();
+    assert_eq!(unnamed_transfer::decode(&of_last_release, leader), Some(request));
+    let under_newer_leader = unnamed_transfer::decode(&of_last_release, Vote::new_committed(5, LEADER)).unwrap();
+    assert_eq!(under_newer_leader.leadership_transfer_from, None);
 }

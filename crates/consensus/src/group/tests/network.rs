@@ -33,6 +33,8 @@ pub(super) struct TestNetwork {
     inboxes: Arc<Mutex<BTreeMap<NodeId, Arc<dyn RaftInbox>>>>,
     /// The links that are cut, as (from, to).
     cut_links: Arc<watch::Sender<BTreeSet<(NodeId, NodeId)>>>,
+    /// How many of the next frames of requests are lost, while their links stay open.
+    pub(super) frames_to_lose: Arc<watch::Sender<usize>>,
     /// The votes and appends seen on the network.
     pub(super) traffic: Arc<Mutex<TrafficLog>>,
     /// Carries the parts of snapshots, and can delay or drop them.
@@ -119,7 +121,11 @@ impl RaftTransport for FakeTransport {
             // Drops frames as soon as the link is cut, even before the sender notices.
             let received =
                 received.take_while(move |_| ready(!link.iter().any(|link| net.cut_links.borrow().contains(link))));
-            let received = received.inspect(move |frame| request_log.lock().unwrap().observe(frame)).map(Ok);
+            let received = received.inspect(move |frame| request_log.lock().unwrap().observe(frame));
+            let to_lose = self.net.frames_to_lose.clone();
+            let is_lost =
+                move || to_lose.send_if_modified(|count| std::mem::replace(count, count.saturating_sub(1)) > 0);
+            let received = received.filter(move |_| ready(!is_lost())).map(Ok);
             let ended = async move {
                 // Fails only if the network was dropped.
                 let _ = cut.wait_for(|cut| link.iter().any(|link| cut.contains(link))).await;

@@ -324,6 +324,21 @@ async fn another_voter_wins_if_the_preferred_successor_starts_no_election() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lost_heartbeat_does_not_hold_up_the_next() {
+    let net = TestNetwork::default();
+    let (_peers, groups) = start_three_nodes(&net).await;
+    let leader = wait_for_leader(&groups).await;
+    LeaderWriter::new(groups[leader].clone()).await.put("a", "1").await;
+    wait_for_rows(&groups, "a=1").await;
+    net.traffic.lock().unwrap().vote_requested.clear();
+
+    // Two heartbeats for each follower.
+    net.frames_to_lose.send_replace(4);
+    tokio::time::timeout(WAIT, net.frames_to_lose.subscribe().wait_for(|count| *count == 0)).await.unwrap().unwrap();
+    assert!(net.traffic.lock().unwrap().vote_requested.is_empty(), "a follower has started an election");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_does_not_resend_entries_that_voters_have() {
     const ENTRIES: usize = 500;
     let net = TestNetwork::default();

@@ -14,12 +14,12 @@ use baton_storage::engine::StorageEngine;
 use baton_storage::entry::encode;
 use bytes::Bytes;
 use jiff::Timestamp;
-use openraft::EntryPayload;
+use openraft::{EntryPayload, Membership};
 
 use super::*;
 use crate::group::tests::memory_store::PowerLossStore;
 use crate::snapshot::SnapshotData;
-use crate::type_config::{RaftLogEntry, RaftPayload};
+use crate::type_config::{MemberLocation, RaftLogEntry, RaftPayload};
 use baton_storage::chunk::RowChunk;
 
 const GROUP: GroupId = GroupId(1);
@@ -33,7 +33,7 @@ fn store(directory: &Path) -> Arc<dyn RecordStore> {
     StorageEngine::Fjall.open(directory, 8 << 20).unwrap()
 }
 
-fn entry(index: u64, payload: EntryPayload<RaftPayload, u64, crate::type_config::MemberLocation>) -> RaftLogEntry {
+fn entry(index: u64, payload: EntryPayload<RaftPayload, Membership<u64, MemberLocation>>) -> RaftLogEntry {
     RaftLogEntry { log_id: LogId::new_term_index(1, index), payload }
 }
 

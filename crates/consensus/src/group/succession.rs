@@ -1,10 +1,7 @@
-//! Pauses openraft's timer ticks on followers that are in contact with their leader.
+//! Lets the preferred successor of a failed leader start its election first.
 //!
-//! A leader ticks to send heartbeats, and a follower to detect an election timeout. Right after a heartbeat a
-//! follower's ticks do nothing, but they would make up half the cost of an idle node.
-//!
-//! Ticks resume once the leader has been silent for half the shortest election timeout, so elections are not delayed.
-//! If the group has a preferred successor, the other followers resume later, so that it starts its election first.
+//! The other followers start no election until the leader has been silent for longer than the successor needs, or until
+//! they have rejected a candidate.
 
 use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -14,10 +11,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::groups::GroupsState;
-
-/// How often groups are polled within the successor's delay. This leaves time for one more poll and the first tick
-/// before the election timeout.
-const POLLS_PER_DELAY: u32 = 3;
+use crate::config::ConsensusConfig;
 
 /// Tracks when a replica last accepted a request from its leader.
 #[derive(Debug, Default)]
@@ -36,7 +30,7 @@ impl LeaderContact {
         *self.lock() = ContactState { at: Some(Instant::now()), has_rejected_candidate: false };
     }
 
-    /// Makes ticks resume, because a candidate suggests that the leader is gone.
+    /// Ends the wait for the successor, because a candidate suggests that the leader is gone.
     pub(crate) fn record_rejected_candidate(&self) {
         self.lock().has_rejected_candidate = true;
     }
@@ -76,19 +70,9 @@ impl Succession {
     }
 }
 
-/// How long a leader may be silent before its followers resume ticking.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct TickDelays {
-    /// The delay of the preferred successor, or of every follower if there is none.
-    pub(crate) successor: Duration,
-    /// The delay of the other followers, which gives the successor time to start an election. If they reject it, they
-    /// resume at once.
-    pub(crate) others: Duration,
-}
-
-/// Pauses and resumes the ticks of all groups, until `stop` is set or the groups are dropped.
-pub(super) async fn run(groups: Weak<GroupsState>, delays: TickDelays, mut stop: watch::Receiver<bool>) {
-    let mut polls = interval(delays.successor / POLLS_PER_DELAY);
+/// Postpones and resumes the elections of all groups, until `stop` is set or the groups are dropped.
+pub(super) async fn run(groups: Weak<GroupsState>, config: ConsensusConfig, mut stop: watch::Receiver<bool>) {
+    let mut polls = interval(Duration::from_millis(config.heartbeat_ms));
     polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
@@ -97,31 +81,9 @@ pub(super) async fn run(groups: Weak<GroupsState>, delays: TickDelays, mut stop:
         }
         let Some(inner) = groups.upgrade() else { return };
         for group in inner.all() {
-            let silence_max = if group.yields_to_successor() { delays.others } else { delays.successor };
-            let ticks =
-                should_tick(group.is_leader(), group.inner().leader_contact.elapsed_if_unchallenged(), silence_max);
-            group.inner().raft.runtime_config().tick(ticks);
+            let silence = group.inner().leader_contact.elapsed_if_unchallenged();
+            let is_successors_turn = silence.is_some_and(|silence| silence < config.successor_head_start());
+            group.inner().candidacy.yield_to_successor(is_successors_turn && group.yields_to_successor());
         }
-    }
-}
-
-fn should_tick(leads: bool, silence: Option<Duration>, silence_max: Duration) -> bool {
-    leads || silence.is_none_or(|silence| silence >= silence_max)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ticks_pause_only_on_followers_with_recent_leader_contact() {
-        let ticks = |leads, silence: Option<u64>| {
-            should_tick(leads, silence.map(Duration::from_millis), Duration::from_millis(225))
-        };
-        assert!(!ticks(false, Some(0)));
-        assert!(!ticks(false, Some(224)));
-        assert!(ticks(false, Some(225)), "its leader is silent");
-        assert!(ticks(false, None), "the follower never had a leader");
-        assert!(ticks(true, Some(0)), "it has just begun to lead");
     }
 }
