@@ -34,7 +34,6 @@ use tokio::time::{Instant, timeout};
 use crate::mail_login::MailLogin;
 use connections::{PooledConnection, SmtpConnectionPool};
 use connector::SmtpConnector;
-use message_data::MessageData;
 use refusal::{EnvelopeSender, SmtpCommand};
 use reply::{describe, describe_acceptance, text};
 
@@ -42,7 +41,6 @@ mod connections;
 mod connector;
 mod email;
 mod html_body;
-mod message_data;
 mod refusal;
 mod reply;
 
@@ -180,7 +178,7 @@ impl SmtpProvider {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
         };
-        match timeout(self.timeout, connection.session.smtp.command(MessageData(transaction.message))).await {
+        match timeout(self.timeout, connection.session.smtp.message(transaction.message.as_bytes())).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
