@@ -21,6 +21,7 @@ mod callback;
 mod connections;
 mod guard;
 mod inbox;
+mod location;
 mod public;
 mod response;
 mod routes;

@@ -70,7 +70,8 @@ impl CallProvider {
 
     fn with_resolver(config: CallConfig, resolver: FilteringResolver) -> Result<Self, CallConfigError> {
         let header = |secret: Secret| {
-            let mut header = HeaderValue::try_from(secret.expose()).map_err(|_| CallConfigError::Authorization)?;
+            let mut header =
+                HeaderValue::from_bytes(secret.expose().as_bytes()).map_err(|_| CallConfigError::Authorization)?;
             header.set_sensitive(true);
             Ok(header)
         };
@@ -100,7 +101,7 @@ impl CallProvider {
         headers.extend(self.authorization.clone().map(|value| (AUTHORIZATION, value)));
         for (name, value) in &request.headers {
             let name = HeaderName::try_from(name).map_err(|_| format!("`{name}` is not a valid header name"))?;
-            let value = HeaderValue::try_from(value)
+            let value = HeaderValue::from_bytes(value.as_bytes())
                 .map_err(|_| format!("`{name}` contains characters that are not allowed in an HTTP header"))?;
             headers.insert(name, value);
         }

@@ -285,7 +285,7 @@ impl HttpProvider {
             let wrong = || format!("`{name}` contains characters that are not allowed in an HTTP header");
             request.headers_mut().insert(
                 HeaderName::try_from(&name).map_err(|_| wrong())?,
-                HeaderValue::try_from(value).map_err(|_| wrong())?,
+                HeaderValue::from_bytes(value.as_bytes()).map_err(|_| wrong())?,
             );
         }
         *request.body_mut() = Some(written.body.into());

@@ -60,6 +60,16 @@ async fn responses_are_returned_uninterpreted() {
 }
 
 #[tokio::test]
+async fn a_header_may_have_any_name_in_its_value() {
+    let (host, received) = service("HTTP/1.1 204 No Content\r\n\r\n").await;
+    let mut delivery = testing::request(&format!("http://{host}/"));
+    let RenderedMessage::Request(request) = &mut delivery.message else { unreachable!() };
+    request.headers.extend([("x-name".to_owned(), "José".to_owned())]);
+    assert_eq!(provider(&host).deliver(delivery).await, ProviderOutcome::Responded { status: 204, body: None });
+    assert!(received.await.unwrap().contains("x-name: José"));
+}
+
+#[tokio::test]
 async fn busy_service_is_retried() {
     let (host, _) = service("HTTP/1.1 503 Busy\r\nretry-after: 3\r\ncontent-length: 0\r\n\r\n").await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;

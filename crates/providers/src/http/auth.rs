@@ -139,7 +139,7 @@ fn bearer(token: Arc<str>) -> (Arc<str>, String) {
 }
 
 fn sensitive_header(text: &str) -> Option<HeaderValue> {
-    let mut value = HeaderValue::try_from(text).ok()?;
+    let mut value = HeaderValue::from_bytes(text.as_bytes()).ok()?;
     value.set_sensitive(true);
     Some(value)
 }
