@@ -15,6 +15,7 @@ use crate::text::node::{YamlField, YamlNode, YamlValue};
 use crate::text::{SourcePosition, SourceText};
 
 mod error_messages;
+mod short_tags;
 
 /// The deepest nesting of a document; more is refused, because every level costs stack in everything that walks the
 /// tree.
@@ -76,6 +77,11 @@ fn sub_source(source: &SourceText, first_line: u32, text: &str) -> SourceText {
 /// Parses one document.
 pub fn parse(document: &SourceText) -> Result<YamlNode, YamlSyntaxError> {
     let parsed = serde_saphyr::from_str_with_options::<Spanned<RawValue>>(&document.text, options());
+    if matches!(parsed, Err(Error::UnsupportedTag { .. }))
+        && let Some(text) = short_tags::expand(&document.text)
+    {
+        return parse(&sub_source(document, document.first_line, &text));
+    }
     let tree = parsed.map_err(|error| syntax_error(document, &error))?;
     Ok(node(document, tree))
 }

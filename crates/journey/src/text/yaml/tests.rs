@@ -54,6 +54,12 @@ fn json_is_read_with_its_escapes() {
     assert_eq!(tree.locate(&DocumentPath::root().join("b[3]")).line, 2);
 }
 
+#[test]
+fn a_standard_tag_may_have_one_exclamation_mark() {
+    let tree = parse(&SourceText::new("t.yaml", "é: !str 5\nb: '!str 6'\nc: !!str 7\nd: &d !str 8\n")).unwrap();
+    assert_eq!(["é", "b", "c", "d"].map(|name| tree.get(name).unwrap().as_str().unwrap()), ["5", "!str 6", "7", "8"]);
+}
+
 /// `(invalid YAML, line, column, expected part of the message)`.
 const BROKEN: &[(&str, u32, u32, &str)] = &[
     ("a: [1, 2\nb: 3\n", 2, 2, ""),
