@@ -241,7 +241,12 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
         let newest = known["timeline"]["entries"][0]["number"].as_u64();
         let is_sweep = |it: &Value| it["number"].as_u64() > newest && it["routine"] == true && it["records"].is_null();
         timeline["entries"].as_array_mut().unwrap().retain(|entry| !is_sweep(entry));
-        assert!(includes(&timeline, &known["timeline"]), "{id}: {timeline}\ninstead of\n{}", known["timeline"]);
+        let mut recorded = known["timeline"].clone();
+        // A decision that the backup lacks is made again, with this build's time zone database.
+        for record in recorded["entries"][0].get_mut("records").and_then(Value::as_array_mut).into_iter().flatten() {
+            record.as_object_mut().unwrap().remove("tzdb_version");
+        }
+        assert!(includes(&timeline, &recorded), "{id}: {timeline}\ninstead of\n{recorded}");
         let messages = ask(&["message", "list", "--customer", id]).await;
         let messages = by_id(&messages, &mut attempts);
         let then = by_id(&known["messages"], &mut 0);
