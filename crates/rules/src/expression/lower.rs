@@ -11,7 +11,7 @@ use super::kind::ValueKind;
 use super::node::ExpressionNode;
 use super::now::NowComparison;
 use super::operator::BinaryOperator;
-use super::parse::DEPTH_MAX;
+use super::parse::{TOO_DEEP, TREE_DEPTH_MAX};
 use super::path::{PathRoot, VARIABLES, VariablePath};
 use crate::error::RuleErrors;
 use crate::reads::RuleReads;
@@ -30,14 +30,11 @@ pub(super) struct ExpressionCompiler<'f> {
     pub(super) depth: u16,
 }
 
-/// The deepest tree. Chains such as `a + b + c` nest to the left without parentheses.
-const TREE_DEPTH_MAX: u16 = DEPTH_MAX * 4;
-
 impl ExpressionCompiler<'_> {
     /// Lowers an expression. Returns `None` after recording an error.
     pub(super) fn node(&mut self, tree: &IdedExpr) -> Option<ExpressionNode> {
         if self.depth >= TREE_DEPTH_MAX {
-            return self.error("the expression is nested too deeply: split it with `all` and `any`");
+            return self.error(TOO_DEEP);
         }
         self.depth += 1;
         let node = match &tree.expr {

@@ -1,7 +1,7 @@
 //! Parses source text into CEL's syntax tree. Macros (loops and `has`) are left as ordinary calls.
 
-use cel::Env;
 use cel::common::ast::IdedExpr;
+use cel::{Env, ParseErrors};
 
 use super::brackets::{BracketSuggestion, quoted_len, suggest_brackets};
 use crate::error::RuleErrors;
@@ -11,7 +11,12 @@ use crate::moment::DateOrInstant;
 const SOURCE_BYTES_MAX: usize = 4096;
 
 /// The deepest nesting of parentheses, calls and operators, so that compiling and evaluating fit any thread's stack.
-pub(super) const DEPTH_MAX: u16 = 32;
+const DEPTH_MAX: u16 = 32;
+
+/// The deepest tree. Chains such as `a + b + c` nest to the left without parentheses.
+pub(super) const TREE_DEPTH_MAX: u16 = DEPTH_MAX * 4;
+
+pub(super) const TOO_DEEP: &str = "the expression is nested too deeply: split it with `all` and `any`";
 
 /// Operators of other languages, and how CEL writes them.
 const FOREIGN_OPERATORS: [(&str, &str); 11] = [
@@ -37,9 +42,17 @@ pub(super) fn parse(source: &str, faults: &mut RuleErrors) -> Option<IdedExpr> {
         ));
         return None;
     }
-    let parser = Env::default().parser().enable_optional_syntax(false).max_recursion_depth(DEPTH_MAX);
-    match parser.parse(source) {
+    let parse_to =
+        |depth| Env::default().parser().enable_optional_syntax(false).max_recursion_depth(depth).parse(source);
+    // The parser has one limit for both, but a link of a chain needs much less stack than a pair of parentheses.
+    let parsed = parse_to(DEPTH_MAX)
+        .or_else(|errors| if is_long_chain(&errors) { parse_to(TREE_DEPTH_MAX) } else { Err(errors) });
+    match parsed {
         Ok(tree) => Some(tree),
+        Err(errors) if is_long_chain(&errors) => {
+            faults.add(TOO_DEEP.to_owned());
+            None
+        }
         Err(errors) => {
             let names: Vec<_> = suggest_brackets(source).into_iter().filter(|path| !path.is_subtraction()).collect();
             let instant = source.split_whitespace().find(|word| word.parse::<DateOrInstant>().is_ok());
@@ -64,6 +77,12 @@ pub(super) fn parse(source: &str, faults: &mut RuleErrors) -> Option<IdedExpr> {
             None
         }
     }
+}
+
+/// Whether the only fault is the length of a chain. That error belongs to a node of the tree, whereas one about
+/// parentheses ends the parsing before there is any.
+fn is_long_chain(errors: &ParseErrors) -> bool {
+    matches!(&errors.errors[..], [error] if error.expr_id != 0 && error.msg.starts_with("Recursion limit"))
 }
 
 /// The first of [`FOREIGN_OPERATORS`] outside of quotes.

@@ -141,6 +141,12 @@ fn missing_or_mistyped_operands_give_no_value() {
 }
 
 #[test]
+fn a_chain_may_be_longer_than_parentheses_may_be_deep() {
+    assert_eq!(evaluate(&["1"; 120].join("+")), evaluate("120"));
+    assert!(evaluate(&format!("{}1{}", "(".repeat(2_000), ")".repeat(2_000))).is_err());
+}
+
+#[test]
 fn errors_suggest_a_fix() {
     let deep = format!("{}1{}", "(".repeat(40), ")".repeat(40));
     let chain = vec!["1"; 300].join("+");
