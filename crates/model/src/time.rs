@@ -23,8 +23,13 @@ pub fn to_millis(instant: Timestamp) -> Timestamp {
 }
 
 /// Converts milliseconds since the Unix epoch, clamping to the range of [`Timestamp`].
+///
+/// The last millisecond gives [`Timestamp::MAX`], which stands for "never" and must stay that when it is stored.
 pub fn from_millis(millis: i64) -> Timestamp {
-    Timestamp::from_millisecond(millis).unwrap_or(if millis < 0 { Timestamp::MIN } else { Timestamp::MAX })
+    if millis >= Timestamp::MAX.as_millisecond() {
+        return Timestamp::MAX;
+    }
+    Timestamp::from_millisecond(millis).unwrap_or(Timestamp::MIN)
 }
 
 /// Returns `instant + duration`, clamped to the range of [`Timestamp`].
