@@ -66,8 +66,8 @@ async fn an_interrupted_change_ends_with_only_the_new_voters() {
     make_first_leader(&groups).await;
     let leader = &groups[0];
     LeaderWriter::new(leader.clone()).await;
-    let mut voters = leader.members().voters;
-    voters.remove(&groups[2].replica_id());
+    // Only a change of more than one voter needs joint consensus.
+    let voters = BTreeSet::from([leader.replica_id()]);
     // The first poll begins the joint consensus, and nothing is left to end it.
     assert!(leader.change_voters(voters.clone()).now_or_never().is_none());
     let is_joint = async {

@@ -13,7 +13,7 @@ use baton_shard_protocol::entry::ApplyOutcome;
 use tokio::time::Instant;
 
 use super::network::{TestNetwork, TestPeer, bootstrap_on, member, wait_for_leader};
-use super::node::{LeaderWriter, replica_of, rows};
+use super::node::{LeaderWriter, replica_of, rows, wait_until_leading};
 use crate::config::ConsensusConfig;
 use crate::group::GroupHandle;
 use crate::group::error::{GroupProposeError, GroupReadError};
@@ -277,13 +277,22 @@ async fn an_eligible_voter_leads_after_a_rejected_transfer() {
     LeaderWriter::new(groups[leader].clone()).await.put("a", "1").await;
     wait_for_rows(&groups, "a=1").await;
     let ineligible = (leader + 1) % 3;
-    let eligible = (leader + 2) % 3;
     peers[ineligible].groups.allow_leading(false);
-    // The transfer may succeed or time out. Only the eventual leader matters.
+    let before = wait_until_leading(&groups[leader]).await;
+    // The transfer may succeed or time out. Only the eventual leader matters, which can be the same one again.
     let _ = groups[leader].transfer_leadership(groups[ineligible].replica_id()).await;
-    let others = [groups[ineligible].clone(), groups[eligible].clone()];
-    assert_eq!(tokio::time::timeout(WAIT, wait_for_leader(&others)).await.unwrap(), 1);
-    LeaderWriter::new(groups[eligible].clone()).await.put("b", "2").await;
+    let elections = groups.iter().map(|group| {
+        Box::pin(async move {
+            let mut leadership = group.leadership();
+            leadership
+                .wait_for(|now| matches!(now, GroupLeadership::Leading { term } if *term > before))
+                .await
+                .unwrap();
+        })
+    });
+    let ((), elected, _) = tokio::time::timeout(WAIT, futures::future::select_all(elections)).await.unwrap();
+    assert_ne!(elected, ineligible);
+    LeaderWriter::new(groups[elected].clone()).await.put("b", "2").await;
     wait_for_rows(&groups, "a=1 b=2").await;
 }
 
