@@ -36,7 +36,7 @@ pub(crate) async fn they_replay() -> Result<String, Skipped> {
         .unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());
     caller.apply(DOCUMENTS).await;
-    let decided = send_out_of_order(&caller, "before").await;
+    let mut decided = send_out_of_order(&caller, "before").await;
 
     let node = cluster.node_mut(1);
     node.stop().await.unwrap();
@@ -45,7 +45,11 @@ pub(crate) async fn they_replay() -> Result<String, Skipped> {
     node.start().unwrap();
     node.wait_until_ready(Duration::from_mins(1)).await.unwrap();
 
-    let replayed = send_out_of_order(&caller, "after").await;
+    let mut replayed = send_out_of_order(&caller, "after").await;
+    for record in replayed.iter_mut().chain(&mut decided) {
+        // A replay names the time zone database of the build that runs it.
+        record["tzdb_version"].take();
+    }
     assert_eq!(replayed[..decided.len()], decided);
     Ok(format!("{} decisions are unchanged", decided.len()))
 }

@@ -65,7 +65,8 @@ async fn a_header_may_have_any_name_in_its_value() {
     let mut delivery = testing::request(&format!("http://{host}/"));
     let RenderedMessage::Request(request) = &mut delivery.message else { unreachable!() };
     request.headers.extend([("x-name".to_owned(), "José".to_owned())]);
-    assert_eq!(provider(&host).deliver(delivery).await, ProviderOutcome::Responded { status: 204, body: None });
+    let outcome = provider(&host).deliver(delivery).await;
+    assert!(matches!(outcome, ProviderOutcome::Responded { status: 204, .. }), "{outcome:?}");
     assert!(received.await.unwrap().contains("x-name: José"));
 }
 

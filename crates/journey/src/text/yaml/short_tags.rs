@@ -11,7 +11,8 @@ pub(super) fn expand(text: &str) -> Option<String> {
         let (handle, name) = event.tag()?.original_parts();
         (handle == "!" && TYPES.contains(&name)).then_some(span.tag_start()?.byte_offset()?)
     });
-    let (mut parts, mut done) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut done = 0;
     for start in starts {
         parts.push(text.get(done..start)?);
         done = start;
