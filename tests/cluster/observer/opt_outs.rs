@@ -36,7 +36,7 @@ pub(super) enum OptOutRoute {
     Bounce,
     /// Another customer with the same address complains.
     ComplaintOfTwin,
-    /// Another customer with the same address unsubscribes.
+    /// Another customer with the same email address and phone number unsubscribes.
     OneClickOfTwin,
     Erasure,
     /// The messages belong to a visitor, who signs in. The customer is erased at once, whether or not the merge is
@@ -76,11 +76,10 @@ impl OptOutRoute {
     pub(super) fn covers(self, medium: CampaignChannel) -> bool {
         match self {
             Self::StopReply | Self::OptOutCommand | Self::SuppressionAdd => medium == CampaignChannel::Sms,
-            Self::SuppressionImport | Self::Bounce | Self::ComplaintOfTwin | Self::OneClickOfTwin => {
-                medium == CampaignChannel::Email
-            }
+            Self::SuppressionImport | Self::Bounce | Self::ComplaintOfTwin => medium == CampaignChannel::Email,
             Self::SubscriptionEvent
             | Self::OneClick
+            | Self::OneClickOfTwin
             | Self::PreferencePage
             | Self::Erasure
             | Self::ErasureDuringMerge => true,
