@@ -21,7 +21,6 @@ mod callback;
 mod connections;
 mod guard;
 mod inbox;
-mod location;
 mod public;
 mod response;
 mod routes;

@@ -14,12 +14,15 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use baton_ports::public_paths::TRACK;
 use baton_ports::tracker::{TrackedTarget, TrackingService};
-
-use crate::location;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 /// A GIF of one transparent pixel.
 const PIXEL: &[u8] =
     b"GIF89a\x01\0\x01\0\x80\0\0\0\0\0\0\0\0!\xf9\x04\x01\0\0\0\0,\0\0\0\0\x01\0\x01\0\0\x02\x02D\x01\0;";
+
+/// The ASCII characters that a URL in an email may contain but a header may not. Non-ASCII characters are always
+/// escaped.
+const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
 
 /// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.
 pub(crate) fn router(tracker: Arc<dyn TrackingService>, path: &str) -> Router {
@@ -38,7 +41,7 @@ async fn follow(
     match tracker.follow(&link, method == Method::GET, &user_agent) {
         Some(TrackedTarget::Image) => (private, [(CONTENT_TYPE, "image/gif")], PIXEL).into_response(),
         Some(TrackedTarget::Page(url)) => {
-            (StatusCode::FOUND, private, [(LOCATION, location::escape(&url))]).into_response()
+            (StatusCode::FOUND, private, [(LOCATION, utf8_percent_encode(&url, ESCAPED).to_string())]).into_response()
         }
         None => (StatusCode::NOT_FOUND, private, "This link is incomplete. Please open it again from the email.\n")
             .into_response(),

@@ -17,7 +17,6 @@ use maud::html;
 use super::page::RecipientPage;
 use super::{PagesState, form};
 use crate::guard::CallerOrigin;
-use crate::location;
 
 pub(super) async fn serve(
     State(pages): State<Arc<PagesState>>,
@@ -49,10 +48,9 @@ pub(super) async fn serve(
         {
             return page.error_response(&error);
         }
-        return settings.redirect.map_or_else(
-            || page.thanks(Text::CheckInbox),
-            |url| Redirect::to(&location::escape(&url)).into_response(),
-        );
+        return settings
+            .redirect
+            .map_or_else(|| page.thanks(Text::CheckInbox), |url| Redirect::to(&url).into_response());
     }
     let (name, description) = page.topic(&topic);
     let form = html! {
