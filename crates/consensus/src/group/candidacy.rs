@@ -9,7 +9,6 @@
 //! its group because that starts an election. If it already leads, it continues until leadership is transferred.
 
 use std::collections::BTreeMap;
-
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

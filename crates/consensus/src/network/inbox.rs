@@ -213,10 +213,8 @@ async fn serve(group: &GroupHandle, body: Body) -> Result<Body, Refusal> {
     match body {
         Body::Append(bytes) => {
             let request: AppendEntriesRequest<TypeConfig> = decode(&bytes)?;
-
             let notice = CommitNotice::from_request(&request);
             let result = heartbeat::append(raft, request).await.map_err(|fatal| stopped(fatal.to_string()))?;
-
             if result.is_ok() {
                 group.record_leader_contact(notice);
             }
