@@ -55,21 +55,33 @@ impl Model {
         Some(())
     }
 
-    /// It is kept for the id, and listed for the last address even if that is shared. The record of an alias may have
-    /// another of the person's addresses.
+    /// An event's opt-out is kept for the id, and listed as its own for the last address even if that is shared.
     pub(super) fn opt_out_after_erasure(&mut self, id: Id, opt_out: &OptOut) {
         let opt_out = opt_out.clone().through("its arrival after an erasure");
         self.opt_out(id, &opt_out);
-        let Some((last, is_recorded)) = self.customer(id).erased_address else { return };
-        for mailbox in Mailbox::ALL.into_iter().filter(|mailbox| *mailbox == last || !is_recorded.is_certain()) {
+        for (mailbox, is_recorded) in self.last_addresses(id) {
+            let entry = OptOut { author: Some(id), ..opt_out.holding(opt_out.holds & is_recorded) };
+            self.list_mut(mailbox).add_own(entry.through("the list"));
+        }
+    }
+
+    /// A link or a report about an erased message may do the same, in the name of the erasure.
+    pub(super) fn react_after_erasure(&mut self, id: Id) {
+        self.opt_out(id, &self.new_opt_out(Cause::Unsubscribe).holding(Truth::Maybe));
+        for (mailbox, _) in self.last_addresses(id) {
             // An address has one entry for each cause and scope, so this may take the place of an unsubscribe.
             for entry in self.list_mut(mailbox).entries.iter_mut().filter(|entry| entry.cause == Cause::Unsubscribe) {
                 entry.cause = Cause::Erasure;
             }
-            let entry = OptOut { cause: Cause::Erasure, ..opt_out.holding(opt_out.holds & is_recorded) };
-            self.add_entry(mailbox, entry.through("the list"));
             self.add_entry(mailbox, self.new_opt_out(Cause::Erasure).holding(Truth::Maybe));
         }
+    }
+
+    /// The address in the record of an erased id. The record of an alias may have another of the person's addresses.
+    fn last_addresses(&self, id: Id) -> Vec<(Mailbox, Truth)> {
+        let Some((last, is_recorded)) = self.customer(id).erased_address else { return Vec::new() };
+        let possible = Mailbox::ALL.into_iter().filter(|mailbox| *mailbox == last || !is_recorded.is_certain());
+        possible.map(|mailbox| (mailbox, is_recorded)).collect()
     }
 
     /// Lists the opt-outs of a customer's former addresses for their last one, unless another customer with that

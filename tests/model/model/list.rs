@@ -32,7 +32,7 @@ impl AddressRecord {
     }
 
     /// An opt-out keeps its time, so a later lift may have ended it already.
-    fn add_own(&mut self, mut entry: OptOut) {
+    pub(super) fn add_own(&mut self, mut entry: OptOut) {
         let is_it = |known: &OptOut| known.is_same(&entry) && known.author == entry.author;
         if !entry.holds.is_possible() || self.listed.iter().any(is_it) {
             return;
@@ -109,7 +109,7 @@ impl Model {
         // The erasure has removed the message, and only the report of an email names its address.
         require(!self.uses_sms || cause == Cause::Unsubscribe)?;
         if cause != Cause::Bounce {
-            self.opt_out_after_erasure(id, &self.new_opt_out(Cause::Unsubscribe).holding(Truth::Maybe));
+            self.react_after_erasure(id);
         }
         Some(())
     }

@@ -63,7 +63,11 @@ impl LocalEvents {
         let id = self.list.hasher().map_err(ClusterError::from)?.erasure_id(customer);
         let tombstone = served.read(move |records| erasures::tombstone(records, id)).await?;
         let Some(tombstone) = tombstone.filter(|tombstone| tombstone.allowed.is_none()) else { return Ok(()) };
-        // An erased customer has no other consent.
+        if self.list.has_authors() {
+            let listed = self.list.list_opt_outs_of_erased(customer, &tombstone, &stated).await;
+            return Ok(listed.map_err(ClusterError::from)?);
+        }
+        // Data format 10 knows no purposes, and an erased customer has no other consent.
         let denied = stated.denied.into_values().map(|at| (SuppressionScope::Marketing, at));
         let unsubscribed = stated.unsubscribed.into_iter().map(|(topic, at)| (SuppressionScope::of_topic(&topic), at));
         let opt_out = |(scope, at)| RetainedOptOut { cause: SuppressionCause::Unsubscribe, scope, at };

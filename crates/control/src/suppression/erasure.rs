@@ -6,10 +6,12 @@
 
 use baton_governance::destination;
 use baton_model::confirmation::{SIGN_UP_PREFIX, normalise_mailbox};
-use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, Tombstone};
+use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, Tombstone};
 use baton_model::ids::{Slot, WorkspaceId};
+use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    CanonicalAddress, DestinationAddress, SuppressionAction, SuppressionEntry, SuppressionStatement,
+    CanonicalAddress, DestinationAddress, OptOutAuthor, SuppressionAction, SuppressionEntry, SuppressionScope,
+    SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -18,10 +20,14 @@ use baton_ports::record_store::Records;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange};
 
+use super::stating_customer::statement;
 use super::{BY_ERASURE, ListHasher, SuppressionError, SuppressionList, new_statement_id};
 
 /// The most addresses and tokens in one write, so that a restore delays opt-outs only briefly.
 const BATCH_SIZE: usize = 1_000;
+
+/// Stands in for an address of which a tombstone has only the hash.
+const UNREADABLE: CanonicalAddress = CanonicalAddress { kind: ChannelKind::Email, text: String::new() };
 
 impl ListHasher {
     /// The id of a customer's tombstone.
@@ -119,7 +125,24 @@ impl SuppressionList {
         Ok(())
     }
 
-    /// Adds opt-outs that arrived after an erasure, for each address that the customer had at that time.
+    /// Lists what an erased customer's events have `stated` as their own opt-outs, for their last addresses.
+    pub async fn list_opt_outs_of_erased(
+        &self,
+        customer: &CustomerId,
+        tombstone: &Tombstone,
+        stated: &RetainedState,
+    ) -> Result<(), SuppressionError> {
+        let author = OptOutAuthor::new(customer, StatementBasis::Live);
+        let mut changes = Vec::new();
+        for stated in stated.statements("") {
+            let action = SuppressionAction::OptOut(SuppressionScope::of_preference(&stated.value), author);
+            let current = tombstone.addresses.iter().filter(|address| address.is_current);
+            changes.extend(current.map(|address| state(address, statement(&UNREADABLE, action.clone(), &stated))));
+        }
+        self.write(changes).await.map(drop)
+    }
+
+    /// Adds entries without an author after an erasure, for each address that the customer had at that time.
     pub async fn add_after_erasure(
         &self,
         mut tombstone: Tombstone,
@@ -174,12 +197,16 @@ pub(super) fn conceal(mut change: SuppressionChange) -> SuppressionChange {
 /// Returns the change that adds a tombstone's opt-out to the list, without a readable address.
 fn restore_opt_out(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> SuppressionChange {
     let statement = SuppressionStatement {
-        address: CanonicalAddress { kind: ChannelKind::Email, text: String::new() },
+        address: UNREADABLE,
         action: SuppressionAction::Suppress(*cause, scope.clone()),
         at: Some(*at),
         id: new_statement_id(),
         by: BY_ERASURE.to_owned(),
         detail: String::new(),
     };
+    state(address, statement)
+}
+
+fn state(address: &HashedAddress, statement: SuppressionStatement) -> SuppressionChange {
     SuppressionChange::State { key: ListKey(address.key), national: address.national.map(ListKey), statement }
 }

@@ -147,8 +147,10 @@ impl RecipientSuppressions {
                 && consent.at > entry.at
                 && self.speaks_for_address(person, consent, kind)
         };
+        // In data format 10, an erasure lists a withdrawn consent as an unsubscribe from all marketing.
+        let may_be_withdrawal = entry.by == BY_ERASURE && (self.lacks_authors || entry.scope.is_general());
         has_opted_in
-            || (entry.by == BY_ERASURE && !person.id.is_visitor() && person.profile.consents.values().any(shows_return))
+            || (may_be_withdrawal && !person.id.is_visitor() && person.profile.consents.values().any(shows_return))
     }
 
     /// Returns when the current address's entry with this cause and scope was lifted, if that can end `opt_out`.
