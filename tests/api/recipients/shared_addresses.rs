@@ -48,6 +48,22 @@ async fn only_its_author_or_a_proven_holder_reverses_an_opt_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_account_withdraws_the_consent_of_its_subscriber_but_not_that_of_another_account() {
+    let shop = RecipientFixture::start("").await;
+    let refuse = async |id, email| shop.ingest([traits(id, &json!({"email": email})), consent(id, "denied")]).await;
+    shop.join("ben").await;
+    refuse("cleo", "ben@example.org").await;
+    shop.import_subscriber(ADDRESS, "").await;
+    assert!(shop.gets_offers(ADDRESS).await);
+
+    refuse("ada", ADDRESS).await;
+    shop.until_offers(ADDRESS, false).await;
+    assert!(shop.gets_offers("ben").await);
+    shop.ingest([consent("ada", "granted")]).await;
+    assert!(shop.gets_offers(ADDRESS).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_customer_reverses_the_opt_out_of_their_alias() {
     let shop = RecipientFixture::start("").await;
     shop.join_household(&["anonymous:v7", "ada"]).await;

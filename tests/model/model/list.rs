@@ -60,6 +60,7 @@ impl Model {
         for id in self.living().collect::<Vec<_>>() {
             let customer = self.customer(id).clone();
             let may_have_consented = customer.has_consented().is_possible()
+                || customer.address.is_some_and(|own| self.holders(own).contains(&own.id()))
                 || customer.was_erased()
                 || customer.opt_outs.iter().any(|it| it.cause != Cause::Unsubscribe && !it.is_unticked.is_certain());
             for opt_out in &customer.opt_outs {

@@ -11,7 +11,7 @@ use baton_model::format::DataFormat;
 use baton_model::identity::{IdentityStatus, MergeMode, VISITOR_PREFIX};
 use baton_model::profile::FormerAddress;
 use baton_model::taxonomy::ChannelKind;
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CustomerId, PurposeId};
 use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
@@ -39,7 +39,8 @@ pub(crate) struct Holder {
     /// The name of their [`IdentityStatus`].
     identity: String,
     is_subscribed: bool,
-    has_consented: bool,
+    /// The purposes that they have consented to, and when.
+    consents: Vec<(PurposeId, Timestamp)>,
     /// When they last subscribed or consented by an act of their own.
     opted_in_at: Option<Timestamp>,
     former_addresses: Vec<FormerAddress>,
@@ -56,7 +57,7 @@ impl Holder {
     }
 
     pub(crate) fn has_opted_in(&self) -> bool {
-        self.is_subscribed || self.has_consented
+        self.is_subscribed || !self.consents.is_empty()
     }
 
     /// Whether this customer had given up the other's address before the other opted in, who is then someone else.
@@ -105,7 +106,7 @@ impl Holder {
                 .collect(),
             identity: customer.identity.clone(),
             is_subscribed: customer.subscriptions.iter().any(|stated| stated.value == "subscribed"),
-            has_consented: customer.consents.iter().any(|stated| stated.value == "granted"),
+            consents: times(&customer.consents, "granted").collect(),
             opted_in_at: opt_ins.filter_map(|stated| instant::from_pb(stated.time?).ok()).max(),
             former_addresses: profile::former_addresses(&customer),
             has_room_for_alias: known_aliases.count() < CustomerIdentity::KNOWN_ALIASES_MAX,
@@ -179,6 +180,9 @@ impl CustomerService {
         let name = id.clone();
         let mut customer =
             self.customers.served_for(id)?.read(move |records| StatingCustomer::read(records, name)).await?;
+        let own = customer.email();
+        let at_own_address = subscribers.iter().filter(|it| it.is_provisional() && it.email == own);
+        customer.subscribed_purposes = at_own_address.flat_map(|subscriber| subscriber.consents.clone()).collect();
         let address = |email: LookupAddress| self.list.destination(ChannelKind::Email, email.as_str(), &Fields::new());
         let addresses = subscribers.into_iter().filter_map(|subscriber| address(subscriber.email?));
         customer.former_addresses = addresses.map(|destination| destination.address).collect();

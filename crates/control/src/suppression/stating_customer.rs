@@ -1,7 +1,7 @@
 //! Compares a customer's consents and subscriptions with the record of one of their addresses, and returns the
 //! statements that the record lacks.
 
-use baton_model::address::is_email;
+use baton_model::address::{AddressKind, LookupAddress, is_email};
 use baton_model::permission::{CustomerRecipient, Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::Profile;
 use baton_model::suppression::{
@@ -9,7 +9,7 @@ use baton_model::suppression::{
     SuppressionEntry, SuppressionRecord, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CustomerId, PurposeId};
 use baton_model::time::CLOCK_SKEW_MAX;
 use baton_model::value::Value;
 use baton_ports::record_store::Records;
@@ -32,6 +32,8 @@ pub struct StatingCustomer {
     pub(super) is_known_by_id_only: bool,
     /// The former addresses that the person still reads, as far as Baton knows.
     pub former_addresses: Vec<CanonicalAddress>,
+    /// The purposes to which a subscriber with the customer's email address has consented, and when.
+    pub subscribed_purposes: Vec<(PurposeId, Timestamp)>,
     /// When the customer opted out. An address that they have given up since then gets that opt-out too.
     pub opted_out_at: Option<Timestamp>,
 }
@@ -56,6 +58,7 @@ impl StatingCustomer {
             profile,
             is_known_by_id_only: missing.is_some(),
             former_addresses: Vec::new(),
+            subscribed_purposes: Vec::new(),
             opted_out_at: None,
         }
     }
@@ -72,6 +75,11 @@ impl StatingCustomer {
         let is_number = |text: &str| text.chars().all(|sign| sign.is_ascii_digit() || " -()./".contains(sign));
         let is_phone = id.as_str().strip_prefix('+').is_some_and(is_number);
         is_email(id.as_str()).then_some("email").or(is_phone.then_some("phone"))
+    }
+
+    /// Returns the email address that a trusted sender has stated.
+    pub fn email(&self) -> Option<LookupAddress> {
+        LookupAddress::from_traits(AddressKind::Email, &self.profile.traits)
     }
 
     pub(super) fn recipient(&self) -> CustomerRecipient<'_> {
@@ -143,14 +151,23 @@ impl StatingCustomer {
     /// Returns the opt-outs that concern the customer's address of this type.
     fn opt_outs(&self, kind: ChannelKind) -> impl Iterator<Item = PreferenceStatement> {
         let concerns_address = move |stated: &PreferenceStatement| match &stated.value {
-            // A customer without an address cannot show the consent that the person gave under another id.
-            Preference::Consent(..) => stated.authority != StatementBasis::Unticked || self.is_known_by_id_only,
+            Preference::Consent(purpose, _) => {
+                stated.authority != StatementBasis::Unticked
+                    || self.may_have_consented_elsewhere(purpose, stated.at, kind)
+            }
             // An erasure has taken this one from the list.
             Preference::Subscription(topic, _) if *topic == kind.all_topics() => false,
             Preference::Subscription(topic, _) => listed_kind(topic.as_str()).is_none_or(|only| only == kind),
         };
         let own = self.profile.statements().filter(|it| it.value.is_opt_out() && !it.source.starts_with(BY_OTHER_ID));
         own.filter(concerns_address)
+    }
+
+    /// Returns whether a refusal can withdraw a consent that the person gave under another id. A customer without an
+    /// address cannot show that consent, and a subscriber has it until the account proves the address.
+    fn may_have_consented_elsewhere(&self, purpose: &PurposeId, refused_at: Timestamp, kind: ChannelKind) -> bool {
+        let is_earlier = |(granted, at): &(PurposeId, Timestamp)| granted == purpose && *at <= refused_at;
+        self.is_known_by_id_only || (kind == ChannelKind::Email && self.subscribed_purposes.iter().any(is_earlier))
     }
 
     /// Returns the action that lists an opt-out, unless the address's `entry` covers it already.
