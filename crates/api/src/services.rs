@@ -141,12 +141,13 @@ impl NodeApi {
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(EarlierErasures { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
-            Arc::new(EarlierOptOuts { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(ContactService(self.customers(port))).earlier_pairs_job(),
             FanOutRunner::job(self.fan_outs(), self.internal_client()),
             Arc::clone(&self.conversations).job(Arc::clone(&self.customers)),
             Job::continuous("embeddings", &self.embeddings, EmbeddingsEndpoint::keep_checking),
         ];
+        let earlier_opt_outs = EarlierOptOuts { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) };
+        jobs.extend(Arc::new(earlier_opt_outs).jobs());
         jobs.extend(self.archiver.iter().flat_map(|archiver| archiver.jobs(runner)));
         jobs
     }

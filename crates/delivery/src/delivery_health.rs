@@ -43,7 +43,8 @@ impl ProviderHealth {
     pub fn problems(&self, list: &SuppressionList) -> Vec<String> {
         let age = list.age();
         let unconfirmed = (age > UNCONFIRMED_MAX)
-            .then(|| format!("{} (for {})", list.staleness_reason(), format_duration(age.as_secs())));
+            .then(|| format!("{} (for {})", list.staleness_reason(), format_duration(age.as_secs())))
+            .or_else(|| (list.is_confirmed() && list.is_incomplete()).then(|| list.staleness_reason().to_owned()));
         let refusing = self.refusing().into_iter().map(|(provider, (response, count))| {
             format!(
                 "provider {provider} has refused {count} messages in a row and accepted none; last response: {response}"

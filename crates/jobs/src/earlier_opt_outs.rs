@@ -1,10 +1,14 @@
 //! Lists the opt-outs that profiles got before data format 11 for their addresses, as later ones are at once. Each
-//! keeps its time, so an attempt that is interrupted can begin again.
+//! keeps its time, so an attempt that is interrupted can begin again. After an upgrade, or the restore of an older
+//! backup, only transactional messages are sent until every shard has finished.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::suppression::{StatingCustomer, SuppressionList};
+use baton_control::system::topology::Topology;
+use baton_control::system::update::TopologyUpdate;
+use baton_model::ids::ShardId;
 use baton_model::permission::{PreferenceStatement, StatementBasis};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
@@ -14,6 +18,9 @@ use baton_storage::records::{ReadRowError, erasures, profile_of};
 use baton_worker::customers::LocalCustomers;
 use baton_worker::job_runner::Job;
 use baton_worker::shards::ServedShard;
+
+const NAME: &str = "earlier-opt-outs";
+const OCCASION: &str = "format 11";
 
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
@@ -29,12 +36,27 @@ pub struct EarlierOptOuts {
 }
 
 impl EarlierOptOuts {
-    /// Runs once for each shard. It waits for documents, because a restore may still bring customers until then.
-    pub fn job(self: &Arc<Self>) -> Job {
-        let occasion = |this: &Self, _: &ServedShard| {
-            (this.list.has_authors() && this.customers.system.has_documents()).then(|| "format 11".to_owned())
+    /// The first job runs once for each shard, and waits for documents, because a restore may still bring customers
+    /// until then. The second one ends the wait of messages.
+    pub fn jobs(self: &Arc<Self>) -> [Job; 2] {
+        let is_due = |this: &Self, _: &ServedShard| {
+            (this.list.has_authors() && this.customers.system.has_documents()).then(|| OCCASION.to_owned())
         };
-        Job::per_shard("earlier-opt-outs", &self.customers, POLL_EVERY, self, occasion, Self::copy)
+        let has_ended = |this: &Self| is_listed(&this.customers.system.topology()).then(|| OCCASION.to_owned());
+        [
+            Job::per_shard(NAME, &self.customers, POLL_EVERY, self, is_due, Self::copy),
+            Job::scheduled("earlier-opt-outs-end", &self.customers.system, POLL_EVERY, self, has_ended, Self::end),
+        ]
+    }
+
+    async fn end(self: Arc<Self>) -> Result<(), ClusterError> {
+        let end = |update: &mut TopologyUpdate| {
+            update.set_unlisted_opt_outs(false);
+            Ok(())
+        };
+        self.customers.system.update_topology(end).await?;
+        tracing::info!("the suppression list has the opt-outs of all profiles");
+        Ok(())
     }
 
     async fn copy(self: Arc<Self>, served: Arc<ServedShard>) -> Result<(), RpcError> {
@@ -49,6 +71,12 @@ impl EarlierOptOuts {
             after = last;
         }
     }
+}
+
+/// Returns whether messages wait, although every shard has finished.
+fn is_listed(topology: &Topology) -> bool {
+    let has_finished = |shard: &ShardId| topology.job_run(NAME, &Job::shard_instance(*shard)).is_some();
+    topology.has_unlisted_opt_outs && !topology.shards.is_empty() && topology.shards.keys().all(has_finished)
 }
 
 /// Returns the last id of the next page, and its customers who have opted out, or whom a step has opted in again.
@@ -67,7 +95,10 @@ fn read_page(
         };
         let has_opted_out = profile_of(records, &id).is_ok_and(|profile| profile.statements().any(is_relevant));
         if has_opted_out && !erasures::is_pending(records, &id)? {
-            customers.push(StatingCustomer::read(records, id)?);
+            match StatingCustomer::read(records, id) {
+                Err(ReadRowError::Row { .. }) => {}
+                customer => customers.push(customer?),
+            }
         }
     }
     Ok((last, customers))

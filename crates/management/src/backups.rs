@@ -17,6 +17,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::AuditedCall;
 use baton_jobs::archive::BASE_REQUEST;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, Seq, ShardId, Slot};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -77,6 +78,8 @@ struct BackupPiece {
     backup: String,
     /// The cluster that was backed up, if the caller names it.
     cluster: Option<ClusterId>,
+    /// Its data format.
+    format: DataFormat,
     /// The newest customer time in the backup.
     backup_at: Timestamp,
     /// The earliest customer time in the backup.
@@ -304,6 +307,7 @@ fn parse_piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Back
         backup_start_time,
         source_shard,
         supplement,
+        format,
         ..
     } = request;
     if backup.is_empty() {
@@ -326,6 +330,7 @@ fn parse_piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Back
     Ok(BackupPiece {
         backup,
         cluster,
+        format: DataFormat(format),
         backup_at,
         began_at,
         is_supplement: supplement,

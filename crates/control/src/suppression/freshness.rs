@@ -62,19 +62,23 @@ pub(super) struct ListFreshness {
     last_known_as_of: Option<Instant>,
     /// Whether the system group must be checked, because it may have opt-outs that are not migrated to the list yet.
     pub(super) reads_system: bool,
+    /// Whether the list lacks unsubscribes that profiles have. Those stop no transactional message.
+    pub(super) is_incomplete: bool,
 }
 
 impl Default for ListFreshness {
     fn default() -> Self {
-        Self { started: Instant::now(), as_of: None, last_known_as_of: None, reads_system: true }
+        Self { started: Instant::now(), as_of: None, last_known_as_of: None, reads_system: true, is_incomplete: false }
     }
 }
 
 impl ListFreshness {
-    /// Returns whether the copies are current enough to send a message of this category.
+    /// Returns whether the copies are current and complete enough to send a message of this category.
     pub(super) fn allows(&self, category: Category) -> bool {
-        let as_of = if category == Category::Transactional { self.last_known_as_of } else { self.as_of };
-        as_of.is_some_and(|as_of| as_of.elapsed() < AGE_MAX)
+        match category {
+            Category::Transactional => is_recent(self.last_known_as_of),
+            Category::Service | Category::Marketing => is_recent(self.as_of) && !self.is_incomplete,
+        }
     }
 }
 
@@ -93,10 +97,23 @@ struct ConfirmationRound {
     status: CopyStatus,
     ended: Instant,
     reads_system: bool,
+    is_incomplete: bool,
 }
 
 impl SuppressionList {
-    /// Returns whether the copies are current enough to send a message of this category.
+    /// Returns whether the copies have just been confirmed.
+    pub fn is_confirmed(&self) -> bool {
+        is_recent(self.freshness.borrow().as_of)
+    }
+
+    /// Returns whether messages wait because the list lacks opt-outs that profiles have. Without documents, there are
+    /// no messages, and the migration has not begun.
+    pub fn is_incomplete(&self) -> bool {
+        let lacks_opt_outs = self.system.topology().has_unlisted_opt_outs || self.freshness.borrow().is_incomplete;
+        lacks_opt_outs && self.system.has_documents()
+    }
+
+    /// Returns whether the copies are current and complete enough to send a message of this category.
     pub fn allows(&self, category: Category) -> bool {
         self.freshness.borrow().allows(category)
     }
@@ -113,9 +130,12 @@ impl SuppressionList {
         freshness.as_of.unwrap_or(freshness.started).elapsed()
     }
 
-    /// Explains to operators why messages wait while the copies are unconfirmed.
+    /// Explains to operators why messages wait while the copies are unconfirmed or incomplete.
     pub fn staleness_reason(&self) -> &'static str {
-        if self.allows(Category::Transactional) {
+        if self.is_confirmed() && self.is_incomplete() {
+            "the job `earlier-opt-outs` is adding stored opt-outs to the suppression list: only transactional messages \
+             are sent until it has finished in every shard"
+        } else if self.allows(Category::Transactional) {
             "the suppression list or the kill switches have no quorum: only transactional messages are sent, using \
              the last known copy"
         } else {
@@ -129,7 +149,7 @@ impl SuppressionList {
         let ticks = stream::repeat(CONFIRM_INTERVAL).then(sleep);
         let mut rounds = ticks.map(|()| self.confirm_both()).buffered(ROUNDS_IN_FLIGHT_MAX).boxed();
         let mut without_quorum_since = None;
-        while let Some(ConfirmationRound { status, ended, reads_system }) = rounds.next().await {
+        while let Some(ConfirmationRound { status, ended, reads_system, is_incomplete }) = rounds.next().await {
             let mut next = *self.freshness.borrow();
             without_quorum_since = (status == CopyStatus::WithoutQuorum).then(|| without_quorum_since.unwrap_or(ended));
             let confirmed = match status {
@@ -142,6 +162,7 @@ impl SuppressionList {
             if confirmed.is_some() {
                 next.last_known_as_of = confirmed;
                 next.reads_system = reads_system;
+                next.is_incomplete = is_incomplete;
                 self.freshness.send_replace(next);
             }
         }
@@ -156,9 +177,11 @@ impl SuppressionList {
         };
         let (system, list) = join(self.confirm_copy(self.system.group(), false), confirm_list).await;
         // If the list was created or migrated meanwhile, its confirmation may predate the opt-outs that it received.
-        let is_unchanged = self.system.topology().list_group == before.list_group;
+        let after = self.system.topology();
+        let is_unchanged = after.list_group == before.list_group;
         let status = if is_unchanged { system.min(list.unwrap_or(system)) } else { CopyStatus::Behind };
-        ConfirmationRound { status, ended: Instant::now(), reads_system: reads_system(&before) }
+        let is_incomplete = before.has_unlisted_opt_outs || after.has_unlisted_opt_outs;
+        ConfirmationRound { status, ended: Instant::now(), reads_system: reads_system(&before), is_incomplete }
     }
 
     /// Waits until the local copy of the list contains every write that was acknowledged before the call.
@@ -286,6 +309,10 @@ impl SuppressionList {
             join_all(others.map(|node| confirm(&self.peers, &node.peer_address, for_list, STEP_TIMEOUT))).await;
         responses.into_iter().flatten().any(|response| response.has_quorum)
     }
+}
+
+fn is_recent(confirmation: Option<Instant>) -> bool {
+    confirmation.is_some_and(|as_of| as_of.elapsed() < AGE_MAX)
 }
 
 fn reads_system(topology: &Topology) -> bool {

@@ -52,8 +52,10 @@ impl SuppressionList {
         let ScreeningInput { journey, contact, .. } = &screening;
         // Capture how current the local data is first, and check it last. Everything read in between is at least as
         // new.
-        let freshness = *self.freshness.borrow();
+        let mut freshness = *self.freshness.borrow();
         let topology = self.system.topology();
+        // A restore starts its shards before the next confirmation.
+        freshness.is_incomplete |= topology.has_unlisted_opt_outs;
         let now = self.clock.now();
         let blocks = |KillSwitch { scope, hold }: &&KillSwitch| {
             let applies = match scope {

@@ -131,6 +131,7 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         link_key,
         keyring,
         list_group: _,
+        has_unlisted_opt_outs: _,
         slots: _,
         splits,
         restoration,

@@ -65,6 +65,8 @@ pub struct Topology {
     pub keyring: Keyring,
     /// The Raft group of the suppression list. It is created after the shards.
     pub list_group: Option<ListGroup>,
+    /// Whether profiles have opt-outs from before data format 11 that the suppression list still lacks.
+    pub has_unlisted_opt_outs: bool,
     /// The record of the cluster's restore, if it was restored. Restores below data format 8 left none.
     pub restoration: Option<RestoreState>,
     /// What the cluster was restored from.
@@ -244,6 +246,7 @@ impl SystemGroup {
                 splits: splits(records)?.into_iter().map(|split| (split.id, split)).collect(),
                 keyring: keyring(records)?,
                 list_group: suppression_list::group(records)?,
+                has_unlisted_opt_outs: suppression_list::has_unlisted_opt_outs(records)?,
                 restoration: restoration(records)?,
                 restore_source: archive::restore_source(records)?,
                 archive: archive::status(records)?,

@@ -32,11 +32,11 @@ use baton_placement::plan::{PlacementPlan, REPLICAS, ReplicaMove, plan};
 use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::merges;
 use baton_storage::records::{
     LeaderPin, NodeRestriction, PlacedReplica, audit_write, cluster_write, operation_deletion, operation_write,
     placement_write, shard_write,
 };
+use baton_storage::records::{merges, suppression_list};
 use jiff::Timestamp;
 
 use self::requests::MoveRequest;
@@ -419,13 +419,27 @@ impl TopologyUpdate {
         let Some(cluster) = self.topology.cluster.as_mut().filter(|cluster| cluster.format < format.0) else {
             return Err(refused(format!("the cluster already uses data format {format}")));
         };
-        cluster.format = format.0;
+        let before = DataFormat(std::mem::replace(&mut cluster.format, format.0));
         self.writes.push(cluster_write(cluster));
+        self.note_profiles_of(before);
         if format >= DataFormat::MERGING && self.topology.merge.mode == MergeMode::Off {
             self.topology.merge.mode = MergeMode::On;
             self.writes.push(merges::settings_write(&self.topology.merge));
         }
         Ok(())
+    }
+
+    /// Notes that the cluster has profiles that were written in `format`, whose opt-outs may not be listed.
+    pub fn note_profiles_of(&mut self, format: DataFormat) {
+        if format < DataFormat::LISTED_OPT_OUTS && self.topology.format() >= Some(DataFormat::LISTED_OPT_OUTS) {
+            self.set_unlisted_opt_outs(true);
+        }
+    }
+
+    /// Sets [`Topology::has_unlisted_opt_outs`].
+    pub fn set_unlisted_opt_outs(&mut self, has_any: bool) {
+        self.topology.has_unlisted_opt_outs = has_any;
+        self.writes.push(suppression_list::unlisted_opt_outs_write(has_any));
     }
 
     /// Discards the pending writes, except for the audit entry.

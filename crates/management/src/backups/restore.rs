@@ -202,6 +202,7 @@ impl BackupService {
             let restore = |placing: &mut TopologyUpdate| {
                 placing.end_restore(piece.cluster, piece.backup_at, &switches, now);
                 placing.restore_kill_switches(switches, now);
+                placing.note_profiles_of(piece.format);
                 Ok(())
             };
             self.system.administer(call, restore).await?;

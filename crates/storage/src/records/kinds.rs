@@ -203,6 +203,8 @@ kinds! {
     Code = 0x7c,
     /// The next available code of a pool, in the system group.
     CodeCursor = 0x7d,
+    /// A marker that profiles have opt-outs which the suppression list lacks, in the system group.
+    UnlistedOptOuts = 0x7e,
 }
 
 /// How backups and privacy operations treat the rows of one kind.
@@ -437,6 +439,7 @@ impl RowKind {
             | Self::FitTable
             | Self::Image
             | Self::FanOut
+            | Self::UnlistedOptOuts
             | Self::Draft => impersonal(BackupInclusion::System),
             Self::Restoration | Self::KillSwitches => impersonal(BackupInclusion::SystemLast),
             Self::CopiedShard | Self::SyncedList | Self::FeedConsumer | Self::ListControl | Self::PausedSyncs => {
@@ -539,6 +542,7 @@ impl RowKind {
             | Self::FanOut
             | Self::EndedFanOut
             | Self::CodeCursor
+            | Self::UnlistedOptOuts
             | Self::SyncedList
             | Self::SyncedMember
             | Self::Rebuild

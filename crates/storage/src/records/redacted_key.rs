@@ -97,6 +97,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::Retention
         | RowKind::Budget
         | RowKind::CodeCursor
+        | RowKind::UnlistedOptOuts
         | RowKind::Proposal
         | RowKind::ProposalDetails
         | RowKind::FitTable

@@ -166,6 +166,16 @@ pub fn group(records: &dyn Records) -> Result<Option<ListGroup>, ReadRowError> {
     read_singleton(records, RowKind::ListGroup, "suppression list")
 }
 
+/// Returns whether the system group notes that profiles have opt-outs from before data format 11 which the list lacks.
+pub fn has_unlisted_opt_outs(records: &dyn Records) -> Result<bool, ReadRowError> {
+    Ok(read_singleton(records, RowKind::UnlistedOptOuts, "unlisted opt-outs")?.unwrap_or(false))
+}
+
+/// Returns the write that sets what [`has_unlisted_opt_outs`] reads.
+pub fn unlisted_opt_outs_write(has_any: bool) -> RowWrite {
+    write(key::prefix(RowKind::UnlistedOptOuts).into(), &has_any)
+}
+
 /// Returns the key range of the list that a backup contains. Among the markers from [`copied_write`], it includes only
 /// the one for all shards.
 pub fn backed_up_rows() -> KeyRange {

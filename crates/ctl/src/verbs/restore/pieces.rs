@@ -156,6 +156,7 @@ impl<'a> PieceSender<'a> {
             as_of: Some(as_of),
             by: self.by.to_owned(),
             cluster_id: manifest.cluster.clone(),
+            format: manifest.rows_format,
             backup_time: manifest.parts.iter().map(|part| part.at).max().map(instant::to_pb),
             backup_start_time: shards.map(|part| part.at).min().map(instant::to_pb),
             source_shard: part.shard.filter(|_| origin.is_none()),

@@ -7,7 +7,6 @@ use std::time::Duration;
 use baton_control::clock::ClockVerdict;
 use baton_control::system::SystemGroup;
 use baton_model::ids::NodeId;
-use baton_model::send::Category;
 use baton_placement::fitness::{
     Exclusion, Fitness, FitnessEvidence, FitnessHistory, FitnessVerdict, Impairment, assess,
 };
@@ -74,7 +73,7 @@ impl NodeReadiness {
         evidence.round_trip_max = system.group().round_trip_max();
         evidence.own.failure.clone_from(&self.failure.borrow());
         evidence.own.sync = self.syncs.longest();
-        evidence.own.is_confirmed = list.allows(Category::Marketing);
+        evidence.own.is_confirmed = list.is_confirmed();
         evidence
     }
 
