@@ -4,6 +4,7 @@
 mod addresses;
 mod app_preferences;
 mod combinations;
+mod earlier_opt_outs;
 mod erasure;
 mod fan_outs;
 mod fixture;

@@ -37,6 +37,9 @@ use self::names::{NameCounter, names_of};
 use self::warnings::EventWarnings;
 use baton_model::identity::MergeMode;
 
+/// The outcome of an event whose shard, or the suppression list, is unavailable.
+const NO_LEADER: EventOutcome = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
+
 /// When a client may try again after the disk was almost full: by then another node may lead.
 const DISK_FULL_RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -131,8 +134,7 @@ impl LocalEvents {
     ) -> Vec<(usize, EventOutcome)> {
         let ShardEvents { mut indexes, mut events, is_embedded } = part;
         let Some(served) = self.shards.get(shard) else {
-            let refused = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
-            return indexes.into_iter().map(|position| (position, refused.clone())).collect();
+            return indexes.into_iter().map(|position| (position, NO_LEADER)).collect();
         };
         let refusals = self
             .inherit_from_plain_ids(
@@ -159,6 +161,9 @@ impl LocalEvents {
         }
         let mistakes = self.likely_mistakes(&events);
         let watched = self.list.relevant_events(&events);
+        if !watched.is_empty() && Box::pin(self.list.prepare(&served.replica, &watched)).await.is_err() {
+            return indexes.into_iter().map(|position| (position, NO_LEADER)).chain(refused).collect();
+        }
         let opt_outs = self.stated_opt_outs(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut outcomes = served.handle.ingest(events, parked).await;

@@ -113,6 +113,15 @@ impl RecipientFixture {
         self.received.lock().unwrap().clear();
     }
 
+    /// Removes the setting `cluster.format_max`, for the node's next start and for its replacement.
+    pub fn allow_newest_format(&mut self) {
+        self.config.every_node.settings.remove("cluster");
+        let path = self.cluster.directory().join("node-1.toml");
+        let mut settings: toml::Table = std::fs::read_to_string(&path).unwrap().parse().unwrap();
+        settings["cluster"].as_table_mut().unwrap().remove("format_max").unwrap();
+        std::fs::write(path, settings.to_string()).unwrap();
+    }
+
     /// Replaces the node, and restores its archive.
     pub async fn restore(&mut self, options: &str) {
         let archive = self.operator.until_archived().await;

@@ -8,13 +8,12 @@ use baton_model::reason::ReasonCode;
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
-use baton_ports::events::{EventOutcome, IngestEvent, RetryReason};
-use baton_ports::routing::RETRY_WITHOUT_LEADER;
+use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_rpc::status::RpcError;
 use baton_storage::records::erasures;
 use baton_worker::shards::ServedShard;
 
-use super::LocalEvents;
+use super::{LocalEvents, NO_LEADER};
 
 /// What one event of a batch opts out of.
 pub(super) struct StatedOptOut {
@@ -49,7 +48,7 @@ impl LocalEvents {
             if matches!(outcome, EventOutcome::Rejected { reason, .. } if reason.code == ReasonCode::Erased)
                 && Box::pin(self.add_to_list(served, &customer, opt_outs)).await.is_err()
             {
-                *outcome = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
+                *outcome = NO_LEADER;
             }
         }
     }

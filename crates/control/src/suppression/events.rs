@@ -4,7 +4,7 @@
 //! The list is updated after the event is applied and before it is acknowledged. If the update fails, the sender
 //! retries. The customer then ignores the event as a duplicate, but the update is attempted again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::address::AddressHash;
@@ -110,6 +110,28 @@ impl SuppressionList {
             subject(event).map(move |subject| RelevantEvent { index, customer: customer.clone(), subject })
         });
         relevant.collect()
+    }
+
+    /// Call before a shard applies the events. An entry from before data format 11 gets its author from the same
+    /// opt-out in a profile, which an opt-in would replace before the migration has seen it.
+    pub async fn prepare(
+        &self,
+        shard: &Arc<dyn ReplicaPort>,
+        relevant: &[RelevantEvent],
+    ) -> Result<(), SuppressionError> {
+        let opted_in = |event: &RelevantEvent| match &event.subject {
+            EventSubject::Statement(stated) if !stated.value.is_opt_out() => Some(event.customer.clone()),
+            _ => None,
+        };
+        let ids: BTreeSet<_> = relevant.iter().filter_map(opted_in).collect();
+        if ids.is_empty() || !self.system.topology().has_unlisted_opt_outs {
+            return Ok(());
+        }
+        // An unreadable customer must not hold up the others.
+        let customers = read_rows(Arc::clone(shard), |records| {
+            ids.into_iter().filter_map(|id| StatingCustomer::read(records, id).ok()).collect()
+        });
+        self.attribute_opt_outs(customers.await.map_err(SuppressionError::new)?).await
     }
 
     /// Updates the list for events that one shard has applied. On failure, their results become `Unknown`.
