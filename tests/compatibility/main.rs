@@ -38,6 +38,7 @@ use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches, LiftedSwitch};
 use baton_model::reason::{Reason, ReasonCode};
+use baton_model::suppression::SuppressionCause;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
@@ -256,6 +257,20 @@ fn provider_responses_match_golden_bytes() {
     let mut read = records::inputs(keyspace.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap();
     read.reverse();
     assert_eq!(read, rows);
+}
+
+#[test]
+fn the_cause_of_a_refusal_matches_golden_bytes() {
+    let outcome = AttemptOutcome::Refused(Reason::suppressed(SuppressionCause::Complaint, "marked as spam"));
+    let provider_reply = ProviderReply::default();
+    let input = HistoryInput::Attempted { send: samples::RELEASED, outcome, provider_reply, only_noted: false };
+    let rows = vec![HistoryRow { number: InputNumber(2_000), input, ..attempt_without_provider() }];
+    let written = added(|decision| decision.history = rows.clone());
+    assert_eq!(written, golden("refusal-cause-1.txt", &written));
+    let directory = tempfile::tempdir().unwrap();
+    let keyspace = stored(&directory, "refusal-cause-1.txt");
+    let (customer, _) = full_customer();
+    assert_eq!(records::inputs(keyspace.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), rows);
 }
 
 #[test]

@@ -31,6 +31,8 @@ impl DataFormat {
     pub const SUSPECTED_BOUNCES: Self = Self(11);
     /// An event is stored with its origin, and a statement with its proof.
     pub const ORIGINS: Self = Self(11);
+    /// A reason is stored with the cause of a suppression.
+    pub const TYPED_CAUSES: Self = Self(11);
     /// A profile records that its email address is proven.
     pub const PROVEN_CLAIMS: Self = Self(11);
     /// Neither a `Send` nor an undated repetition displaces an address.

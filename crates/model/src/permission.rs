@@ -14,13 +14,12 @@ use jiff::Timestamp;
 pub use self::email_status::{EmailState, EmailStatus};
 pub use self::statement::{Preference, PreferenceStatement, StatementBasis};
 pub use self::suppressions::RecipientSuppressions;
-use self::suppressions::{ADDRESS_BOUNCED, RECIPIENT_COMPLAINED};
 use crate::confirmation::covers_channel;
 use crate::decision::CheckRecord;
 use crate::identity::IdentityStatus;
 use crate::profile::{Consent, Profile, StatedFact, Subscription};
 use crate::reason::{Reason, ReasonCode};
-use crate::send::Category;
+use crate::send::{Category, MessageStatus};
 use crate::suppression::{SuppressionCause, SuppressionScope};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::is_spelt_alike;
@@ -76,7 +75,8 @@ pub fn may_contact(
             checks.push(CheckRecord { name: name.to_owned(), passed: refusal.is_none(), detail, explain: None });
             refusal.map_or(Ok(()), Err)
         };
-        record_check("suppression_list", ReasonCode::SuppressionList, check_bounces(profile, channel))?;
+        record_check("suppression_list", ReasonCode::SuppressionList, check_bounces(profile, channel))
+            .map_err(|reason| Reason { cause: noted_cause(profile, channel), ..reason })?;
         if contact.category != Category::Transactional && has_only_written(profile) {
             let detail = "the person has only written to us, and has agreed to nothing".to_owned();
             record_check("consent", ReasonCode::Consent, Err(detail))?;
@@ -89,23 +89,6 @@ pub fn may_contact(
         }
     }
     suppressions.refusal(contact, channel, person, taxonomy).map_or(Ok(()), Err)
-}
-
-/// Returns whether [`may_contact`] refused a message because of an earlier bounce or an earlier complaint. Both have
-/// the same code, so only the detail tells them apart.
-pub fn bounce_or_complaint(reason: &Reason) -> Option<SuppressionCause> {
-    if reason.code != ReasonCode::SuppressionList {
-        return None;
-    }
-    // The provider's own words follow the first parenthesis.
-    let ours = reason.detail.split(" (").next()?;
-    if ours.ends_with("`: bounced") || ours.contains(ADDRESS_BOUNCED) {
-        Some(SuppressionCause::Bounce)
-    } else if ours.ends_with("`: complained") || ours.contains(RECIPIENT_COMPLAINED) {
-        Some(SuppressionCause::Complaint)
-    } else {
-        None
-    }
 }
 
 impl ContactIntent {
@@ -178,6 +161,14 @@ fn check_bounces(profile: &Profile, channel: &Channel) -> CheckResult {
         Some(statement) => Err(format!("`{}`: {} ({})", channel.id, statement.value, statement.source)),
         None => Ok(String::new()),
     }
+}
+
+/// Returns the cause of the profile's note about a channel, which is the status of the message that was reported.
+fn noted_cause(profile: &Profile, channel: &Channel) -> Option<SuppressionCause> {
+    let noted = &profile.suppressed.get(&channel.id)?.value;
+    [(MessageStatus::Bounced, SuppressionCause::Bounce), (MessageStatus::Complained, SuppressionCause::Complaint)]
+        .into_iter()
+        .find_map(|(status, cause)| (status.name() == noted).then_some(cause))
 }
 
 /// Whether the customer is a stranger who has sent us a message. The defaults of topics are not meant for them.

@@ -3,11 +3,16 @@
 
 use std::fmt;
 
+use crate::format::DataFormat;
+use crate::suppression::SuppressionCause;
+
 /// A reason code with a detail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason {
     /// The stable code.
     pub code: ReasonCode,
+    /// Why the address is suppressed, for the code [`SuppressionList`](ReasonCode::SuppressionList).
+    pub cause: Option<SuppressionCause>,
     /// Text for people, such as the policy, the purpose or the provider's response.
     pub detail: String,
 }
@@ -15,14 +20,41 @@ pub struct Reason {
 impl Reason {
     /// Creates a reason. The detail may be empty.
     pub fn new(code: ReasonCode, detail: impl Into<String>) -> Self {
-        Self { code, detail: detail.into() }
+        Self { code, cause: None, detail: detail.into() }
+    }
+
+    /// Creates the reason for a message whose address is suppressed.
+    pub fn suppressed(cause: SuppressionCause, detail: impl Into<String>) -> Self {
+        Self { cause: Some(cause), ..Self::new(ReasonCode::SuppressionList, detail) }
+    }
+
+    /// Leaves only what a cluster with this data format can store.
+    #[must_use]
+    pub fn in_format(self, format: DataFormat) -> Self {
+        Self { cause: self.cause.filter(|_| format >= DataFormat::TYPED_CAUSES), ..self }
+    }
+
+    /// Returns the cause. A reason from before data format 11 has it only in the words that it was stored with.
+    pub fn suppression_cause(&self) -> Option<SuppressionCause> {
+        if self.cause.is_some() || self.code != ReasonCode::SuppressionList {
+            return self.cause;
+        }
+        // The provider's own words follow the first parenthesis.
+        let ours = self.detail.split(" (").next()?;
+        if ours.ends_with("`: bounced") || ours.contains("the address bounced") {
+            Some(SuppressionCause::Bounce)
+        } else if ours.ends_with("`: complained") || ours.contains("the recipient complained") {
+            Some(SuppressionCause::Complaint)
+        } else {
+            None
+        }
     }
 
     /// Creates the reason for a refusal by the policy check `name`. Programs compare codes, and some checks share the
     /// code of a related check. Their detail starts with `name`.
     pub fn for_check(code: ReasonCode, name: &str, detail: impl fmt::Display) -> Self {
         let detail = if name == code.as_str() { detail.to_string() } else { format!("{name}: {detail}") };
-        Self { code, detail }
+        Self::new(code, detail)
     }
 
     /// Returns the name that users know: the check's name in its policy, or else the code.
@@ -238,6 +270,23 @@ mod tests {
     //! Tests how a reason shows its code and the name of its policy check.
 
     use super::*;
+
+    #[test]
+    fn only_an_old_reason_has_its_cause_in_its_words() {
+        use SuppressionCause::{Bounce, Complaint, Manual};
+        let old = |detail| Reason::new(ReasonCode::SuppressionList, detail);
+        for (reason, expected) in [
+            (Reason::suppressed(Complaint, "marked as spam"), Some(Complaint)),
+            (Reason::suppressed(Manual, "suppressed by the address bounced"), Some(Manual)),
+            (Reason::suppressed(Complaint, "marked as spam").in_format(DataFormat(10)), None),
+            (old("`email`: bounced (550)"), Some(Bounce)),
+            (old("the recipient complained at 2026-01-05T09:00:00Z, by report"), Some(Complaint)),
+            (old("`sms`: STOP (the address bounced)"), None),
+            (Reason::new(ReasonCode::Provider, "the address bounced"), None),
+        ] {
+            assert_eq!(reason.suppression_cause(), expected, "{reason}");
+        }
+    }
 
     #[test]
     fn reason_keeps_its_code_and_shows_the_check_name() {

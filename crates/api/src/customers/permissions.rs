@@ -77,7 +77,7 @@ pub(super) fn permission(recipient: ContactTarget<'_>, taxonomy: &Taxonomy) -> p
     for topic in taxonomy.topics.values().filter(|it| it.channels.is_empty() || it.channels.contains(&channel.id)) {
         match check(&ContactIntent::marketing_for(topic.id.clone())) {
             Ok(()) => topics.push(topic.id.clone()),
-            Err(Reason { code, detail }) => {
+            Err(Reason { code, detail, .. }) => {
                 refused_topics.push(pb::RefusedTopic {
                     topic: topic.id.to_string(),
                     reason: code.as_str().to_owned(),

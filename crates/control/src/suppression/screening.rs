@@ -134,7 +134,9 @@ impl SuppressionList {
         let addresses = self.addresses(channel.kind, destination.clone(), profile.as_deref());
         let listed = self.look_up_listed(addresses, freshness).await?;
         let person = profile.as_deref().map(|profile| CustomerRecipient { id: customer, profile });
-        Ok(may_contact(contact, ContactTarget { channel, person, suppressions: &listed }, taxonomy, &mut Vec::new()))
+        let recipient = ContactTarget { channel, person, suppressions: &listed };
+        let permission = may_contact(contact, recipient, taxonomy, &mut Vec::new());
+        Ok(permission.map_err(|reason| reason.in_format(self.system.format())))
     }
 
     /// Returns those CC or BCC addresses in `copies` that the list permitted at time `at`.

@@ -83,7 +83,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
 
 /// Treats a provider's permanent rejection of the address as a bounce, on every channel of that kind.
 pub(super) fn bounce_if_unreachable(turn: &mut Turn<'_>, send: SendId, outcome: &AttemptOutcome) {
-    if let AttemptOutcome::Refused(Reason { code: ReasonCode::Unreachable, detail }) = outcome {
+    if let AttemptOutcome::Refused(Reason { code: ReasonCode::Unreachable, detail, .. }) = outcome {
         let at = turn.at;
         apply_status(
             turn,

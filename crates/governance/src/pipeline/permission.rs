@@ -82,4 +82,5 @@ fn check_channel(
         context.taxonomy,
         checks,
     )
+    .map_err(|reason| reason.in_format(context.format))
 }

@@ -19,10 +19,6 @@ use crate::suppression::{BY_ERASURE, SuppressionCause, SuppressionEntry, Suppres
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::is_spelt_alike;
 
-/// How the detail of a refusal describes a bounce and a complaint. Statistics recognise the cause by these words.
-pub(super) const ADDRESS_BOUNCED: &str = "the address bounced";
-pub(super) const RECIPIENT_COMPLAINED: &str = "the recipient complained";
-
 /// A recipient's records in the suppression list, for one type of channel.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecipientSuppressions {
@@ -120,8 +116,9 @@ impl RecipientSuppressions {
             let opted_in_at = person.and_then(|person| person.opted_in_at(&subject, kind));
             let reversed_at = opted_in_at.max(resubscribed_at(entry, &subject)).max(started_at);
             if reversed_at <= Some(entry.at) && !is_taken_back(entry, &subject) {
-                let Reason { code, detail } = refusal_reason(entry);
-                return Some(Reason::new(code, format!("under the customer's former address, {detail}")));
+                let mut reason = refusal_reason(entry);
+                reason.detail.insert_str(0, "under the customer's former address, ");
+                return Some(reason);
             }
         }
         None
@@ -210,9 +207,10 @@ fn refusal_reason(SuppressionEntry { cause, scope, at, by, .. }: &SuppressionEnt
             }
             _ => (ReasonCode::Unsubscribed, format!("the address unsubscribed from {scope}")),
         },
-        SuppressionCause::Bounce => (ReasonCode::SuppressionList, ADDRESS_BOUNCED.to_owned()),
-        SuppressionCause::Complaint => (ReasonCode::SuppressionList, RECIPIENT_COMPLAINED.to_owned()),
+        SuppressionCause::Bounce => (ReasonCode::SuppressionList, "the address bounced".to_owned()),
+        SuppressionCause::Complaint => (ReasonCode::SuppressionList, "the recipient complained".to_owned()),
         SuppressionCause::Manual => (ReasonCode::SuppressionList, format!("the address was suppressed for {scope}")),
     };
-    Reason::new(code, format!("{what} at {at:.0}, by {by}"))
+    let detail = format!("{what} at {at:.0}, by {by}");
+    if code == ReasonCode::SuppressionList { Reason::suppressed(*cause, detail) } else { Reason::new(code, detail) }
 }

@@ -20,9 +20,28 @@ layout_enum!(MessageStatus {
     9 => Failed, 10 => NotSent, 11 => Undelivered, 12 => Unsubscribed,
 });
 
-layout_struct!(Reason { code, detail });
-
 layout_struct!(SendingPause { by, reason, since, until });
+
+/// A reason with a cause has empty text in place of its code, which is then `suppression_list`, followed by the cause.
+impl Layout for Reason {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self.cause {
+            Some(cause) => {
+                put_text("", out);
+                cause.put(out);
+            }
+            None => self.code.put(out),
+        }
+        self.detail.put(out);
+    }
+
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        Ok(match input.text()? {
+            "" => Self::suppressed(Layout::take(input)?, String::take(input)?),
+            code => Self::new(parse_code(code)?, String::take(input)?),
+        })
+    }
+}
 
 impl Layout for ReasonCode {
     fn put(&self, out: &mut Vec<u8>) {
@@ -30,9 +49,12 @@ impl Layout for ReasonCode {
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
-        let code = input.text()?.parse();
-        code.map_err(|error: ParseReasonCodeError| MalformedDataError::InvalidText { reason: error.to_string() })
+        parse_code(input.text()?)
     }
+}
+
+fn parse_code(text: &str) -> Result<ReasonCode, MalformedDataError> {
+    text.parse().map_err(|error: ParseReasonCodeError| MalformedDataError::InvalidText { reason: error.to_string() })
 }
 
 /// Implements `Layout` for types that have their own encoding methods in `baton-model`.

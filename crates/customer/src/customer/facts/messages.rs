@@ -9,7 +9,6 @@ use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::address::AddressHash;
 use baton_model::decision::DecisionOutcome;
 use baton_model::money::Money;
-use baton_model::permission::bounce_or_complaint;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage, SendState};
@@ -268,7 +267,7 @@ fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, Coun
 /// Returns why a message was not sent, if its reason has several causes that call for different remedies.
 fn exact_cause(state: &SendState) -> Option<&'static str> {
     let reason = state.reason()?;
-    match bounce_or_complaint(reason) {
+    match reason.suppression_cause() {
         Some(SuppressionCause::Bounce) => Some("bounced_before"),
         Some(SuppressionCause::Complaint) => Some("complained_before"),
         _ => (state.is_failure() && reason.code == ReasonCode::Unreachable).then_some("address_rejected"),

@@ -44,7 +44,7 @@ fn a_failed_message_tries_the_next_channel() {
           refused max_defer
           a/sms expired -outbox
         2024-03-01T11:30Z visit a
-          Failed { reason: Reason { code: MaxDefer, detail: \"\" } }
+          Failed { reason: Reason { code: MaxDefer, cause: None, detail: \"\" } }
         ",
     );
 }
@@ -62,7 +62,7 @@ fn a_message_whose_address_is_removed_tries_the_next_channel() {
         2024-03-01T10:20Z untrait phone
           a/sms dropped unreachable -outbox
         2024-03-01T10:20Z visit a
-          NotSent { reason: Some(Reason { code: Unreachable, detail: \"no address for `sms`\" }) }
+          NotSent { reason: Some(Reason { code: Unreachable, cause: None, detail: \"no address for `sms`\" }) }
         ",
     );
 }

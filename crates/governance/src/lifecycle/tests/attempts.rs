@@ -34,7 +34,7 @@ fn an_attempt_that_failed_is_followed_by_another_with_the_same_id() {
         2024-03-01T10:03Z permit a
           gone
         2024-03-01T10:03Z visit a
-          Failed { reason: Reason { code: Provider, detail: \"550\" } }
+          Failed { reason: Reason { code: Provider, cause: None, detail: \"550\" } }
         ",
     );
 }
@@ -275,7 +275,7 @@ fn a_dead_send_waits_for_an_operator() {
         2024-03-01T11:00Z drop a#2
           a#2/email dropped operator
         2024-03-01T11:00Z visit a#2
-          Failed { reason: Reason { code: Operator, detail: \"dropped by eve\" } }
+          Failed { reason: Reason { code: Operator, cause: None, detail: \"dropped by eve\" } }
         2024-03-01T11:00Z drop a
         ",
     );

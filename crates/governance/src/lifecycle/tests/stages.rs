@@ -69,7 +69,7 @@ fn on_unreachable_defer_waits_for_an_address() {
         2024-03-07T10:00Z wake
           lost/push expired
         2024-03-07T10:00Z visit lost
-          Failed { reason: Reason { code: MaxDefer, detail: \"\" } }
+          Failed { reason: Reason { code: MaxDefer, cause: None, detail: \"\" } }
         ",
     );
 }
@@ -90,7 +90,7 @@ fn a_message_without_permission_is_never_deferred() {
         2024-03-01T10:00Z request promo
           promo/email dropped consent
         2024-03-01T10:00Z visit promo
-          NotSent { reason: Some(Reason { code: Consent, detail: \"`marketing` denied (test)\" }) }
+          NotSent { reason: Some(Reason { code: Consent, cause: None, detail: \"`marketing` denied (test)\" }) }
         2024-03-02T10:00Z consent granted
         2024-03-02T10:00Z suppress email
         2024-03-02T10:00Z request promo#2

@@ -10,7 +10,7 @@ use baton_model::event::{Event, EventOrigin};
 use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
 use baton_model::history::StoredEvent;
 use baton_model::profile::{Profile, StatedFact, TimestampMap, UnsignedValues};
-use baton_model::reason::ReasonCode;
+use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::OutboundMessage;
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::PolicyId;
@@ -185,6 +185,15 @@ impl<T: Generate> Generate for Arc<T> {
 impl Generate for ReasonCode {
     fn generate(choices: &mut Choices<'_>) -> Self {
         choices.one_of(Self::ALL)
+    }
+}
+
+impl Generate for Reason {
+    fn generate(choices: &mut Choices<'_>) -> Self {
+        match Generate::generate(choices) {
+            Some(cause) => Self::suppressed(cause, String::generate(choices)),
+            None => Self::new(Generate::generate(choices), String::generate(choices)),
+        }
     }
 }
 
