@@ -10,6 +10,7 @@ mod fan_outs;
 mod fixture;
 mod guests;
 mod isolation;
+mod one_copy;
 mod opt_outs;
 mod own_address;
 mod restores;

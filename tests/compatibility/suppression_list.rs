@@ -1,6 +1,6 @@
 //! The rows of the suppression list, of format 8, and the changes that nodes send each other.
 
-use baton_model::ids::ShardId;
+use baton_model::ids::{EnrolmentId, ShardId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
     CanonicalAddress, ImportId, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionScope,
@@ -8,7 +8,9 @@ use baton_model::suppression::{
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, TokenOwner};
+use baton_storage::records::suppression_list::{
+    self as rows, BroadcastClaim, ListKey, SuppressionChange, SuppressionEffect, TokenOwner,
+};
 use jiff::Timestamp;
 
 use crate::golden::golden;
@@ -101,6 +103,33 @@ fn the_author_of_a_withdrawal_matches_golden_bytes() {
     assert_eq!(written, golden("suppression-list-5.txt", &written));
     let record = rows::record(stored(&directories[1], "suppression-list-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();
     assert_eq!((&record.entries[0].scope, record.entries[0].author, record.is_erased), (&scope, Some(author), true));
+}
+
+#[test]
+fn the_claim_of_a_broadcast_matches_golden_bytes() {
+    let claim = |broadcast, customer, enrolment| {
+        let claim = BroadcastClaim { broadcast, customer: ListKey(customer), enrolment: EnrolmentId(enrolment) };
+        SuppressionChange::ClaimBroadcast(ListKey(1), claim)
+    };
+    let changes = vec![claim(7, 2, 3), claim(7, 4, 5)];
+    let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let empty = stored(&directories[0], "items-1.txt");
+    let (written, effects) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH).unwrap();
+    let returned = RowWrite { key: "effects".into(), value: Some(rows::encode_effects(&effects)) };
+    let written: Vec<_> = written.iter().chain([&sent, &returned]).map(text).collect();
+    assert_eq!(written, golden("broadcast-claims-1.txt", &written));
+
+    let claimed = stored(&directories[1], "broadcast-claims-1.txt");
+    let is_taken = |changes| {
+        let (_, effects) = rows::apply(claimed.as_ref(), changes, Timestamp::UNIX_EPOCH).unwrap();
+        effects.last() == Some(&SuppressionEffect::BroadcastTaken)
+    };
+    let after_others =
+        |count: u64| (100..100 + count).map(|other| claim(other, 2, 3)).chain([claim(7, 4, 5)]).collect();
+    assert!(is_taken(after_others(31)) && !is_taken(after_others(32)));
+    // The same customer after a cancellation, and the same enrolment after a merge.
+    assert!(!is_taken(vec![claim(7, 2, 5)]) && !is_taken(vec![claim(7, 4, 3)]));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The faults of Baton that the model would find. Generated scripts avoid them, unless `BATON_MODEL_FAULTS` names them.
 //! When you fix one, delete its entry, and save its script as a regression test.
 
-use crate::model::{Cause, MessageKind, Model};
+use crate::model::{Cause, Model};
 use crate::operation::{ClusterOperation, Event, Id, Operation};
 
 #[derive(Clone, Copy)]
@@ -76,10 +76,7 @@ fn lifts_note_out_of_reach(model: &Model, operation: Operation) -> bool {
 fn reports_after_backup(model: &Model, operation: Operation) -> bool {
     let is_only_reported = match operation {
         Operation::Report(_) => true,
-        Operation::Click(mailbox) | Operation::LeaveAll(mailbox) => {
-            let mut newsletters = model.verdicts.iter().filter(|it| it.kind == MessageKind::Newsletter);
-            !newsletters.any(|it| it.mailbox == mailbox && it.arrives.is_certain())
-        }
+        Operation::Click(mailbox) | Operation::LeaveAll(mailbox) => model.sole_reader(mailbox).is_none(),
         _ => false,
     };
     is_only_reported && model.backup().is_some()

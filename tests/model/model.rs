@@ -37,7 +37,7 @@ pub(crate) struct Model {
     list: [AddressRecord; Mailbox::ALL.len()],
     /// The events that can be repeated, oldest first.
     sent: Vec<SentEvent>,
-    /// The latest newsletter that each mailbox must have got, unless someone has reacted to it already.
+    /// The latest newsletter that each mailbox must have got from a known customer, unless someone has reacted to it.
     newsletters: BTreeMap<Mailbox, Newsletter>,
     /// What the statistics keep of erased customers, in cents.
     erased_revenue: i32,
@@ -64,8 +64,10 @@ impl Model {
         next.apply(operation)?;
         next.list_own_opt_outs();
         next.verdicts = next.judge();
-        for verdict in next.verdicts.iter().filter(|it| it.kind == MessageKind::Newsletter && it.arrives.is_certain()) {
-            next.newsletters.insert(verdict.mailbox, Newsletter { step: next.step, customer: verdict.customer });
+        for mailbox in Mailbox::ALL {
+            if let Some(customer) = next.sole_reader(mailbox) {
+                next.newsletters.insert(mailbox, Newsletter { step: next.step, customer });
+            }
         }
         next.step += 1;
         Some(next)
@@ -94,6 +96,15 @@ impl Model {
 
     pub fn newsletter(&self, mailbox: Mailbox) -> Newsletter {
         self.newsletters[&mailbox]
+    }
+
+    /// The customer whose newsletter must be the one that arrives at the mailbox after the last operation.
+    pub fn sole_reader(&self, mailbox: Mailbox) -> Option<Id> {
+        let newsletters = self.verdicts.iter().filter(|it| it.kind == MessageKind::Newsletter && it.mailbox == mailbox);
+        match newsletters.filter(|it| it.arrives.is_possible()).collect::<Vec<_>>()[..] {
+            [only] if only.arrives.is_certain() => Some(only.customer),
+            _ => None,
+        }
     }
 
     pub fn rate(&self) -> i32 {

@@ -1,6 +1,6 @@
 //! The real node that the worlds share, and the operations on it. Everything goes through the public API and the CLI.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;
@@ -23,6 +23,7 @@ use tonic::client::Grpc;
 use tonic::{Code, Request};
 
 use crate::documents;
+use crate::model::MessageKind;
 use crate::operation::ClusterOperation;
 use crate::outbox::{Message, Outbox};
 
@@ -110,6 +111,23 @@ impl Node {
         }
         self.advance(ROUND).await;
         self.outbox.get_mut().unwrap().take()
+    }
+
+    /// The customers whose newsletter of a round has failed because another customer has their address.
+    pub async fn further_copies(&self, round: usize) -> BTreeSet<String> {
+        let journey = documents::broadcast_id(MessageKind::Newsletter, round);
+        let mut request = json!({"journey": journey, "state": "failed", "page_size": 1_000});
+        let mut customers = BTreeSet::new();
+        loop {
+            let mut page = self.call("MessageService/List", request.clone()).await.unwrap();
+            let failed = page["messages"].as_array().into_iter().flatten();
+            let copies = failed.filter(|message| message["reason"] == "shared_address");
+            customers.extend(copies.map(|message| message["customer_id"].as_str().unwrap().to_owned()));
+            request["page_token"] = page["next_page_token"].take();
+            if request["page_token"].is_null() {
+                return customers;
+            }
+        }
     }
 
     /// Each journey's revenue, as the statistics and Insights show it.

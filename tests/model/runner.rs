@@ -38,7 +38,8 @@ async fn run_on_one_node(scripts: Vec<Script>) -> Vec<Failure> {
 
         stream::iter(&mut active).for_each_concurrent(CONCURRENCY, |world| Box::pin(world.begin_step(&node))).await;
         let messages = node.end_round(round, on_cluster).await;
-        let result = RoundResult { round, messages, revenue: node.revenue().await };
+        let further_copies = node.further_copies(round).await;
+        let result = RoundResult { round, messages, further_copies, revenue: node.revenue().await };
         for world in active {
             world.end_step(&result);
         }

@@ -2,7 +2,7 @@
 
 mod actions;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{bail, ensure};
 use jiff::Timestamp;
@@ -38,6 +38,8 @@ pub(crate) struct Failure {
 pub(crate) struct RoundResult {
     pub round: usize,
     pub messages: Vec<Message>,
+    /// The customers whose newsletter was refused only because another customer has their address.
+    pub further_copies: BTreeSet<String>,
     /// For each report, the revenue by journey.
     pub revenue: [(&'static str, BTreeMap<String, f64>); 2],
 }
@@ -85,6 +87,15 @@ impl World {
             let customer = self.customer_id(verdict.customer);
             let to = self.address(verdict.mailbox);
             let found = messages.iter().position(|it| it.label == label && it.customer == customer && it.to == to);
+            if verdict.kind == MessageKind::Newsletter {
+                let copies = result.messages.iter().filter(|it| it.label == label && it.to == to).count();
+                ensure!(copies <= 1, "{copies} newsletters arrived at mailbox {:?}", verdict.mailbox);
+                if result.further_copies.contains(&customer) {
+                    ensure!(verdict.arrives.is_possible(), "{verdict}, but it was refused only as a further copy");
+                    ensure!(found.is_none() && copies == 1, "{verdict}, but it was taken for a further copy");
+                    continue;
+                }
+            }
             match (verdict.arrives, found.map(|index| messages.remove(index))) {
                 (Truth::Yes, None) => bail!("{verdict}, but it did not"),
                 (Truth::No, Some(_)) => bail!("{verdict}, but it did"),

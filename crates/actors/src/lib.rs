@@ -38,7 +38,7 @@ pub use config::ActorsConfig;
 pub use handle::{CommandError, DeliveryPause, ShardHandle, ShardStatus};
 pub use memory::CustomerMemory;
 pub use ports::{ActorObserver, MergeWork, ShardLimit, ShardPorts, WaitingSendGroup};
-pub use shard::{ShardReadError, render_request};
+pub use shard::{ShardReadError, broadcast_copy, render_request};
 pub use stall::WorkStage;
 pub use traffic::IngestTraffic;
 pub use waiting_sends::WaitingSends;

@@ -38,8 +38,8 @@ pub(crate) mod writer;
 
 pub(crate) use activation::FollowLeadership;
 pub(crate) use clock_step::StepShardClock;
-pub use delivery::render_request;
 pub(crate) use delivery::{ListUnsettledAttempts, PauseDelivery};
+pub use delivery::{broadcast_copy, render_request};
 pub(crate) use erasures::EraseCustomer;
 #[cfg(test)]
 pub(crate) use ingest::RETRY_DURING_TRANSFER;

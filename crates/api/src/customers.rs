@@ -1,6 +1,7 @@
 //! `baton.v1.CustomerService`: reads, pauses, merges, exports and erases customers. The leader of the customer's shard
 //! handles a call, or any replica if the caller accepts a stale read.
 
+mod address_scan;
 pub mod addresses;
 mod contact;
 mod edit;

@@ -8,6 +8,7 @@
 //! A store or backup from before the list has its opt-outs elsewhere, and [`migration`] moves them.
 
 pub mod audit;
+mod broadcasts;
 mod erasure;
 mod events;
 mod freshness;
@@ -46,6 +47,7 @@ use jiff::Timestamp;
 use ring::hmac;
 use tokio::sync::{Mutex, mpsc, watch};
 
+use self::broadcasts::SharedAddresses;
 use self::freshness::ListFreshness;
 use self::lookups::QueuedLookup;
 use self::notices::QueuedNotice;
@@ -76,6 +78,7 @@ pub struct SuppressionList {
     writes: TaskQueue<QueuedWrite>,
     notices: TaskQueue<QueuedNotice>,
     lookups: TaskQueue<QueuedLookup>,
+    shared: SharedAddresses,
 }
 
 /// The replicas of the shards that this node leads.
@@ -233,6 +236,7 @@ impl SuppressionList {
             writes: TaskQueue::default(),
             notices: TaskQueue::default(),
             lookups: TaskQueue::default(),
+            shared: SharedAddresses::default(),
         })
     }
 

@@ -200,6 +200,7 @@ impl RenderInputs {
             enrolment_data,
             vars: self.vars,
             lacks_items: self.lacks_items,
+            needs_claim: false,
             tracking: None,
             call: self.call,
             charge: None,

@@ -172,6 +172,8 @@ pub struct DeliveryPermit {
     pub vars: Fields,
     /// Whether the catalog items that `vars` name, or the attachments, are still to be fetched.
     pub lacks_items: bool,
+    /// Whether the message is a broadcast's, and must not go out if another customer with its address gets that.
+    pub needs_claim: bool,
     /// The template's tracking options, if the customer has consented to tracking.
     pub tracking: Option<Tracking>,
     /// For a `call` step, the HTTP request to make instead of sending a message.

@@ -14,7 +14,9 @@ use baton_model::suppression::{
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::channel::{DeliveryAttempt, ProviderOutcome};
-use baton_ports::courier::{AdmissionBlocker, AttemptReport, Courier, ProviderAdmission, ScreeningInput};
+use baton_ports::courier::{
+    AdmissionBlocker, AttemptReport, BroadcastCopy, Courier, ProviderAdmission, ScreeningInput,
+};
 use baton_providers::ProviderSlot;
 use baton_storage::records::suppression_list::token_deletion;
 use futures::FutureExt;
@@ -98,6 +100,23 @@ impl Courier for NodeCourier {
     ) -> BoxFuture<'a, Option<Reason>> {
         let library = self.0.definitions.newest();
         async move { self.0.list.refusal(customer, channel, screening, &library.current().taxonomy).await }.boxed()
+    }
+
+    fn claim_address<'a>(
+        &'a self,
+        copy: &'a BroadcastCopy,
+        screening: &'a ScreeningInput,
+        wait_max: Duration,
+    ) -> BoxFuture<'a, Result<Option<Reason>, AdmissionBlocker>> {
+        let library = self.0.definitions.newest();
+        let claim = async move {
+            match self.0.list.claim_address(copy, screening, &library.current().taxonomy, wait_max).await {
+                Ok(()) => Ok(None),
+                Err(ScreeningRefusal::Never(reason)) => Ok(Some(reason)),
+                Err(ScreeningRefusal::Later(reason)) => Err(AdmissionBlocker { provider: None, reason }),
+            }
+        };
+        claim.boxed()
     }
 
     fn reports_by_id(&self, provider: &str) -> bool {

@@ -70,6 +70,12 @@ pub fn is_same(one: &CanonicalAddress, other: &CanonicalAddress) -> bool {
     one.text == other.text || variant().is_some_and(|digits| other.text.strip_prefix('+') == Some(&digits))
 }
 
+/// Returns the text that an address has in common with all that are [the same](is_same).
+pub fn common_text(address: &CanonicalAddress) -> String {
+    let variant = address.text.strip_prefix('+').and_then(argentine_variant).map(|digits| format!("+{digits}"));
+    variant.filter(|variant| variant.len() < address.text.len()).unwrap_or_else(|| address.text.clone())
+}
+
 /// Returns the country in a customer's traits as written, or an empty string. The locale is ignored, because people
 /// everywhere use `en-US`.
 pub fn stated_country(traits: &Fields) -> &str {

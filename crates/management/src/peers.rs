@@ -140,6 +140,13 @@ impl pb::peer_service_server::PeerService for PeerService {
         grpc_response(self.merges.history_part(request.into_inner())).await
     }
 
+    async fn read_address_fingerprints(
+        &self,
+        request: Request<pb::FingerprintQuery>,
+    ) -> Result<Response<pb::Fingerprints>, Status> {
+        grpc_response(self.merges.fingerprints_here(request.into_inner())).await
+    }
+
     async fn borrow_rates(
         &self,
         request: Request<pb::BorrowRatesRequest>,

@@ -6,6 +6,7 @@ use std::fmt;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::redaction::Masked;
+use crate::taxonomy::ChannelKind;
 use crate::value::{Fields, Value};
 
 /// The longest address that is indexed. An email address has at most 254 bytes (RFC 5321 §4.5.3.1.3).
@@ -39,12 +40,33 @@ impl AddressKind {
     /// Every kind.
     pub const ALL: [Self; 2] = [Self::Email, Self::Phone];
 
+    /// Returns the kind of address that a type of channel sends to, if customers can be looked up by it.
+    pub fn of_channel(kind: ChannelKind) -> Option<Self> {
+        match kind {
+            ChannelKind::Email => Some(Self::Email),
+            ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice => Some(Self::Phone),
+            ChannelKind::Chat | ChannelKind::Push | ChannelKind::Inbox | ChannelKind::Webhook => None,
+        }
+    }
+
     /// Returns the name of the trait.
     pub fn name(self) -> &'static str {
         match self {
             Self::Email => "email",
             Self::Phone => "phone",
         }
+    }
+
+    /// Returns a hash that the spellings of one [normalised](LookupAddress) address have in common. It leaves out what
+    /// can be written in several ways: the beginning of a phone number, and an internationalised domain. Different
+    /// addresses can therefore have the same fingerprint.
+    pub fn fingerprint(self, text: &[u8]) -> AddressHash {
+        const PHONE_DIGITS: usize = 8;
+        AddressHash::of_bytes(match self {
+            Self::Phone => &text[text.len().saturating_sub(PHONE_DIGITS)..],
+            Self::Email if text.is_ascii() && !text.windows(4).any(|four| four == b"xn--") => text,
+            Self::Email => text.split(|byte| *byte == b'@').next().unwrap_or_default(),
+        })
     }
 }
 
@@ -115,8 +137,11 @@ pub struct AddressHash(pub u32);
 impl AddressHash {
     /// Hashes an address, ignoring ASCII case and surrounding whitespace.
     pub fn new(address: &str) -> Self {
-        let hash = xxh3_64(address.trim().to_ascii_lowercase().as_bytes());
-        let [a, b, c, d, ..] = hash.to_be_bytes();
+        Self::of_bytes(address.trim().to_ascii_lowercase().as_bytes())
+    }
+
+    fn of_bytes(bytes: &[u8]) -> Self {
+        let [a, b, c, d, ..] = xxh3_64(bytes).to_be_bytes();
         Self(u32::from_be_bytes([a, b, c, d]))
     }
 }

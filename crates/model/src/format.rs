@@ -41,6 +41,8 @@ impl DataFormat {
     pub const NO_LOST_OPT_OUTS: Self = Self(11);
     /// A customer's opt-outs are listed for their addresses, and only they or a proven holder reverse them there.
     pub const LISTED_OPT_OUTS: Self = Self(11);
+    /// A broadcast reaches an address once, however many customers have it.
+    pub const ONE_COPY: Self = Self(11);
     /// Visitors and subscribers are merged, unless merging is paused.
     pub const MERGING: Self = Self(11);
 }

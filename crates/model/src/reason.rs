@@ -28,6 +28,11 @@ impl Reason {
         Self { cause: Some(cause), ..Self::new(ReasonCode::SuppressionList, detail) }
     }
 
+    /// Creates the reason for a further copy of a broadcast to the same address.
+    pub fn shared_address() -> Self {
+        Self::new(ReasonCode::SharedAddress, "another customer with this address gets the broadcast")
+    }
+
     /// Leaves only what a cluster with this data format can store.
     #[must_use]
     pub fn in_format(self, format: DataFormat) -> Self {
@@ -263,6 +268,8 @@ reason_codes! {
     NoCode = "no_code",
     /// The received message that triggers the journey may be an autoresponder's.
     MailLoop = "mail_loop",
+    /// The broadcast reaches the address through another customer who has it.
+    SharedAddress = "shared_address",
 }
 
 #[cfg(test)]

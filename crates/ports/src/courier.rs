@@ -13,6 +13,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_model::address::LookupAddress;
+use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::permission::ContactIntent;
 use baton_model::profile::Profile;
 use baton_model::queue::DeliveryRoute;
@@ -52,6 +54,17 @@ pub trait Courier: Send + Sync {
         _screening: &'a ScreeningInput,
     ) -> BoxFuture<'a, Option<Reason>> {
         Box::pin(std::future::ready(None))
+    }
+
+    /// Returns why a broadcast's message must not go to its address, which another customer may have too. Otherwise
+    /// the broadcast will reach that address through no other customer. An error means that this is not known yet.
+    fn claim_address<'a>(
+        &'a self,
+        _copy: &'a BroadcastCopy,
+        _screening: &'a ScreeningInput,
+        _wait_max: Duration,
+    ) -> BoxFuture<'a, Result<Option<Reason>, AdmissionBlocker>> {
+        Box::pin(std::future::ready(Ok(None)))
     }
 
     /// Returns whether a provider's delivery reports may identify messages by the provider's own ids.
@@ -94,6 +107,22 @@ pub struct ScreeningInput {
     pub contact: ContactIntent,
     /// The recipient's profile, if the message depends on their subscriptions and former addresses.
     pub profile: Option<Arc<Profile>>,
+}
+
+/// One customer's message of a broadcast that reaches each address once.
+pub struct BroadcastCopy {
+    /// The broadcast.
+    pub journey: JourneyId,
+    /// The version of the documents under which the customer has entered it.
+    pub version: DefinitionsVersion,
+    /// The customer.
+    pub customer: CustomerId,
+    /// Their enrolment.
+    pub enrolment: EnrolmentId,
+    /// The message's channel.
+    pub channel: ChannelId,
+    /// The address, as the shards index it.
+    pub address: LookupAddress,
 }
 
 /// The outcome of an attempt, and its provider.

@@ -104,9 +104,9 @@ mod timers;
 pub mod unread;
 
 pub use addresses::{
-    AddressIndexProgress, HolderFilter, address_index_progress, address_index_progress_write, address_writes,
-    customers_with_address, index_addresses, prefix_of_address_row, profile_of, set_members, set_writes,
-    stored_address_write,
+    AddressFingerprints, AddressIndexProgress, HolderFilter, address_fingerprints, address_index_progress,
+    address_index_progress_write, address_writes, customers_with_address, index_addresses, prefix_of_address_row,
+    profile_of, set_members, set_writes, stored_address_write,
 };
 pub use adoption::{AdoptionProgress, OutdatedCustomers, adoption, adoption_write, outdated_customers};
 pub use approvals::approvals;

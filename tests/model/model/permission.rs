@@ -16,7 +16,8 @@ pub(crate) enum MessageKind {
     Notice,
 }
 
-/// Whether a message arrives. One without a verdict must not.
+/// Whether a message arrives. One without a verdict must not. Of the newsletters for one mailbox, only one arrives, and
+/// the others are refused as further copies.
 #[derive(Clone)]
 pub(crate) struct Verdict {
     pub kind: MessageKind,

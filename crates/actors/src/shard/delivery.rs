@@ -13,6 +13,7 @@ mod admissions;
 mod attempt;
 mod backlog_count;
 mod backoff;
+mod broadcast_copy;
 mod cohort;
 mod inheritance;
 mod lanes;
@@ -23,6 +24,7 @@ mod rendering;
 mod settling;
 
 pub(super) use admissions::Admissions;
+pub use broadcast_copy::broadcast_copy;
 pub(crate) use inheritance::ListUnsettledAttempts;
 pub(super) use outbox::WaitingSend;
 pub(crate) use pause::PauseDelivery;

@@ -8,7 +8,7 @@ use super::text::{number, prose, spaced};
 use crate::page_url::PageUrl;
 
 /// Labels for the reason codes that are not self-explanatory.
-const REASONS: [(&str, &str); 21] = [
+const REASONS: [(&str, &str); 22] = [
     ("look_ahead", "a more important message is coming"),
     ("no_code", "no single-use code left"),
     ("budget", "over the budget"),
@@ -29,6 +29,7 @@ const REASONS: [(&str, &str); 21] = [
     ("reentry_never", "re-entry not allowed"),
     ("time_passed", "their local time has passed"),
     ("suppression_list", "on the suppression list"),
+    ("shared_address", "another customer with the address gets it"),
     ("holdout", "in the hold-out"),
 ];
 

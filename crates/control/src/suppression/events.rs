@@ -189,7 +189,7 @@ impl SuppressionList {
             claims.iter().map(|(token, owner)| SuppressionChange::Claim(hasher.token(token), owner.clone())).collect();
         let lost = self.write(changes).await?.into_iter().zip(claims).filter_map(|(effect, (token, _))| match effect {
             SuppressionEffect::TokenLost(customer, at) => Some(self.notify_token_lost(customer, token, at)),
-            SuppressionEffect::None | SuppressionEffect::Toggled => None,
+            SuppressionEffect::None | SuppressionEffect::Toggled | SuppressionEffect::BroadcastTaken => None,
         });
         join_all(lost).await;
         Ok(())

@@ -21,7 +21,7 @@ use baton_model::money::Money;
 use baton_model::profile::{Consent, Device};
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, OutboundMessage};
+use baton_model::send::{Category, OutboundMessage, SendState};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::tracking::Tracking;
 use baton_model::value::{Fields, Value};
@@ -398,12 +398,27 @@ fn build_permit(
         enrolment_data: contents.enrolment_data,
         vars: contents.vars,
         lacks_items: contents.lacks_items,
+        needs_claim: journey.is_some_and(|journey| journey.entry.broadcast().is_some()) && needs_claim(turn, send),
         tracking: contents.tracking,
         call: contents.call,
         charge: charge(turn, send),
         revealed: None,
         at: turn.at,
     }
+}
+
+/// Returns whether a broadcast's message is limited to one customer for each address. A notice that nobody can opt out
+/// of is about an account, and a customer who has had a message of the broadcast on this channel gets the later ones.
+fn needs_claim(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
+    // An unknown outcome does not count, because a restore gives that to messages which have made no claim.
+    let has_arrived = |other: OutboundMessage| {
+        matches!(other.state, SendState::Accepted { .. })
+            && other.kind.channel == send.kind.channel
+            && other.kind.is_to_customer()
+    };
+    send.kind.is_to_customer()
+        && send.kind.contact_intent().is_optional()
+        && !turn.state.ledger.sends().for_enrolment(send.enrolment).any(has_arrived)
 }
 
 /// Returns the money that an attempt takes from the journey's spending budget. The step's own cost is due once per

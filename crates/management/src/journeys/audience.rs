@@ -152,9 +152,9 @@ impl JourneyService {
                 AudienceSubject::Segment(segment) => self.count_segment(shard, after, snapshot, segment).await?,
                 AudienceSubject::Message(journey, step) => {
                     let journey = find_journey(&snapshot, &journey, step.as_ref())?;
-                    let page =
-                        self.forecast(shard, ForecastScope::After(after), snapshot, journey, step).boxed().await?;
-                    self.count_duplicates(page, request).boxed().await?
+                    let scope = ForecastScope::After(after, Box::new(request.clone()));
+                    let page = self.forecast(shard, scope, snapshot, journey, step).await?;
+                    self.count_duplicates(page, &request).boxed().await?
                 }
             };
             let mut all = from_token(found);

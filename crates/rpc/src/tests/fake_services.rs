@@ -199,6 +199,7 @@ service! {
     read_feed(peer::FeedQuery) -> peer::FeedPage;
     requeue_erasures(peer::ErasureRequeue) -> peer::ErasureRequeueResponse;
     borrow_rates(peer::BorrowRatesRequest) -> peer::BorrowRatesResponse;
+    read_address_fingerprints(peer::FingerprintQuery) -> peer::Fingerprints;
     read_outcomes(peer::OutcomeQuery) -> peer::Outcomes;
     read_history_part(peer::HistoryQuery) -> peer::HistoryPart;
     audit(peer::SupportAction) -> peer::AuditResponse;

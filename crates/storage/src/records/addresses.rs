@@ -11,7 +11,7 @@
 //! backlog that still exists.
 
 use baton_customer::{AddressChange, SetChange};
-use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::address::{AddressHash, AddressKind, LookupAddress};
 use baton_model::customer_set::CustomerSet;
 use baton_model::identity::IdentityStatus;
 use baton_model::ids::WorkspaceId;
@@ -33,6 +33,9 @@ const IN_BACKLOG: &[u8] = &[2];
 
 const CURRENT: &[u8] = &[1];
 const FORMER: &[u8] = &[3];
+
+const EMAIL_TAG: u8 = 1;
+const PHONE_TAG: u8 = 2;
 
 /// The progress of the backfill. Once this row exists, every decision maintains the index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -178,6 +181,38 @@ pub fn customers_with_address(
     Ok(customers)
 }
 
+/// The [fingerprints](AddressKind::fingerprint) of a part of the index, with one for each holder of an address.
+#[derive(Debug, Default)]
+pub struct AddressFingerprints {
+    /// In no order. Some may be stale.
+    pub all: Vec<AddressHash>,
+    /// The last key that was read, unless the index has ended.
+    pub last_key: Option<Bytes>,
+}
+
+/// Reads the fingerprints of the current addresses in up to `max` rows after the key `after`.
+pub fn address_fingerprints(
+    records: &dyn Records,
+    after: Option<Bytes>,
+    max: usize,
+) -> Result<AddressFingerprints, ReadRowError> {
+    let tagged = |tag| [key::prefix(RowKind::Address), vec![tag]].concat();
+    let start = tagged(EMAIL_TAG);
+    let text_start = start.len();
+    let range = after.into_iter().fold(KeyRange::between(start, tagged(PHONE_TAG + 1)), KeyRange::after);
+    let mut found = AddressFingerprints::default();
+    for (number, row) in (1..=max).zip(records.range(range)) {
+        let row = row?;
+        if row.value != FORMER {
+            let kind = if row.key[text_start - 1] == EMAIL_TAG { AddressKind::Email } else { AddressKind::Phone };
+            let text = row.key[text_start..].split(|byte| *byte == 0).next().unwrap_or_default();
+            found.all.push(kind.fingerprint(text));
+        }
+        found.last_key = (number == max).then_some(row.key);
+    }
+    Ok(found)
+}
+
 /// Returns up to `max` members of a list or a group after `after`, ordered by id.
 pub fn set_members(
     records: &dyn Records,
@@ -229,8 +264,8 @@ pub fn prefix_of_address_row(key: &[u8]) -> Option<&[u8]> {
 fn address_prefix(address: &LookupAddress) -> Vec<u8> {
     let mut key = key::prefix(RowKind::Address);
     key.push(match address.kind() {
-        AddressKind::Email => 1,
-        AddressKind::Phone => 2,
+        AddressKind::Email => EMAIL_TAG,
+        AddressKind::Phone => PHONE_TAG,
     });
     key::put_text(&mut key, address.as_str());
     key

@@ -205,6 +205,8 @@ kinds! {
     CodeCursor = 0x7d,
     /// A marker that profiles have opt-outs which the suppression list lacks, in the system group.
     UnlistedOptOuts = 0x7e,
+    /// Who gets the latest broadcasts at an address that several customers have, in the group of the suppression list.
+    BroadcastClaims = 0x7f,
 }
 
 /// How backups and privacy operations treat the rows of one kind.
@@ -410,7 +412,7 @@ impl RowKind {
                 ExportHandling::Included,
                 ErasureHandling::Concealed,
             ),
-            Self::NationalNumber | Self::KeyHolderTag => {
+            Self::NationalNumber | Self::KeyHolderTag | Self::BroadcastClaims => {
                 personal(BackupInclusion::List, MergeHandling::Kept, ExportHandling::Redundant, ErasureHandling::Hashed)
             }
             Self::TokenOwner => {
@@ -543,6 +545,7 @@ impl RowKind {
             | Self::EndedFanOut
             | Self::CodeCursor
             | Self::UnlistedOptOuts
+            | Self::BroadcastClaims
             | Self::SyncedList
             | Self::SyncedMember
             | Self::Rebuild

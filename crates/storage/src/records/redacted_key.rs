@@ -98,6 +98,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::Budget
         | RowKind::CodeCursor
         | RowKind::UnlistedOptOuts
+        | RowKind::BroadcastClaims
         | RowKind::Proposal
         | RowKind::ProposalDetails
         | RowKind::FitTable

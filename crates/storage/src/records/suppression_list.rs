@@ -6,6 +6,7 @@
 //! up to 5 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
 //! a token is removed when its provider reports it as invalid, or when it is old and its owner no longer has it.
 
+mod broadcast_claims;
 pub mod feed;
 mod record;
 
@@ -23,6 +24,7 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
+pub use self::broadcast_claims::BroadcastClaim;
 use super::cluster::{VERSION, read_singleton, write};
 use super::key::{self, MalformedKeyError, RowKind};
 use super::kinds::BackupInclusion;
@@ -86,6 +88,8 @@ pub enum SuppressionChange {
     Conceal(ListKey),
     /// Notes that a customer with this address was erased.
     MarkErased(ListKey),
+    /// A customer is about to get a broadcast at an address that others may have too.
+    ClaimBroadcast(ListKey, BroadcastClaim),
     /// Writes or deletes a raw row. The entries of an address are merged with the existing ones.
     Row {
         /// The row's key.
@@ -104,6 +108,8 @@ pub enum SuppressionEffect {
     Toggled,
     /// This customer lost a push token to another customer, who registered it at this time.
     TokenLost(CustomerId, Timestamp),
+    /// Another customer gets the broadcast at that address.
+    BroadcastTaken,
 }
 
 layout_newtypes!(ListKey);
@@ -118,8 +124,9 @@ layout_enum!(SuppressionChange {
     6 => Import { key, national, statement, import },
     7 => UndoImport(key, import),
     8 => MarkErased(key),
+    9 => ClaimBroadcast(key, claim),
 });
-layout_enum!(SuppressionEffect { 1 => None, 2 => Toggled, 3 => TokenLost(customer, at) });
+layout_enum!(SuppressionEffect { 1 => None, 2 => Toggled, 3 => TokenLost(customer, at), 4 => BroadcastTaken });
 layout_enum!(ChannelKind {
     1 => Email,
     2 => Sms,
@@ -359,6 +366,7 @@ impl Overlay<'_> {
                 }
                 Ok(SuppressionEffect::None)
             }
+            SuppressionChange::ClaimBroadcast(address, claim) => self.claim_broadcast(address, claim),
             SuppressionChange::MarkErased(address) => {
                 self.update(key_of(RowKind::Suppression, &[address]), |record| record.is_erased = true)?;
                 Ok(SuppressionEffect::None)

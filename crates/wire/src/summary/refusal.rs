@@ -23,9 +23,11 @@ pub(super) fn why_not_sent(reason: &Reason, checks: &[CheckRecord]) -> String {
             None => "too soon after another message".to_owned(),
         },
         ReasonCode::Outranked => "displaced by a message with a higher priority".to_owned(),
-        ReasonCode::Budget | ReasonCode::NoCode | ReasonCode::LookAhead | ReasonCode::Rebuilding => {
-            reason.detail.clone()
-        }
+        ReasonCode::Budget
+        | ReasonCode::NoCode
+        | ReasonCode::LookAhead
+        | ReasonCode::Rebuilding
+        | ReasonCode::SharedAddress => reason.detail.clone(),
         ReasonCode::Merging => "the customer is being merged with another".to_owned(),
         ReasonCode::SuppressWhile => describe_suppression(reason, check),
         ReasonCode::Consent => format!("no consent to {}", quoted(seen)),

@@ -35,8 +35,8 @@ struct Mailbox {
 }
 
 impl Mailbox {
-    /// This model shares no code with Baton.
-    fn copies(&self) -> u64 {
+    /// The customers who may get the newsletter. This model shares no code with Baton.
+    fn readers(&self) -> u64 {
         let is_one_customer = matches!(self.beginning, Beginning::EventThenImport | Beginning::EventThenForm);
         match (self.account.route, self.sequel) {
             (_, Sequel::ErasureAndRepeatedImport) => 0,
@@ -102,7 +102,7 @@ async fn without_merging_a_mailbox_still_gets_nothing_after_a_no() {
     stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.begin(&shop))).await;
     stream::iter(&mailboxes).for_each_concurrent(CONCURRENCY, |it| Box::pin(it.go_on(&shop))).await;
 
-    let twice = mailboxes.iter().filter(|mailbox| mailbox.copies() == 2).count();
+    let twice = mailboxes.iter().filter(|mailbox| mailbox.readers() == 2).count();
     let mut request = json!({"journey": "news", "files": [{"name": "news.yaml", "text": NEWSLETTER}]});
     let audience = loop {
         let mut page = shop.call("Journey/GetAudience", &request).await;
@@ -111,7 +111,9 @@ async fn without_merging_a_mailbox_still_gets_nothing_after_a_no() {
             break page;
         }
     };
-    assert_eq!(audience["duplicate_addresses"][0]["count"].as_u64().unwrap_or_default(), twice as u64);
+    let further_copies = audience["not_sent"].as_array().unwrap().iter().find(|it| it["name"] == "shared_address");
+    assert_eq!(further_copies.unwrap()["count"], twice);
+    assert!(audience["duplicate_addresses"].is_null(), "{audience}");
 
     shop.operator.apply(NEWSLETTER).await;
     let has_finished = async || shop.operator.run("broadcast list").await.contains("finished").then_some(());
@@ -120,7 +122,7 @@ async fn without_merging_a_mailbox_still_gets_nothing_after_a_no() {
     for message in shop.received_so_far("news") {
         *copies.entry(message.to.to_lowercase()).or_default() += 1;
     }
-    let is_wrong = |it: &&Mailbox| copies.get(&it.account.address).copied().unwrap_or_default() != it.copies();
+    let is_wrong = |it: &&Mailbox| copies.get(&it.account.address).copied().unwrap_or_default() != it.readers().min(1);
     let wrong: Vec<_> = mailboxes.iter().filter(is_wrong).collect();
     assert!(wrong.is_empty(), "{wrong:?}");
 }

@@ -24,10 +24,12 @@ use baton_ports::channel::{RenderRequest, RenderedMessage};
 use baton_ports::errors::QueryError;
 use baton_ports::items::ItemsError;
 use baton_ports::record_store::Records;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, ScanDetail, load_customer};
 use baton_templates::TemplateSet;
+use baton_wire::pb::v1 as pb;
 use baton_worker::customers::EnvironmentSnapshot;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 
 use super::budget::BudgetDemand;
 use super::{AudiencePage, CHARGES, HELD, KEPT_OUT, MISSING, NOT_SENT, SENT, ZONES};
@@ -41,8 +43,9 @@ const LOOKUPS_MAX: usize = 16;
 
 /// The customers of a shard for whom delivery is simulated.
 pub(super) enum ForecastScope {
-    /// As many as fit into a page, after this one.
-    After(Option<CustomerId>),
+    /// As many as fit into a page of this request, after this one.
+    After(Option<CustomerId>, Box<pb::GetAudienceRequest>),
+    /// These, regardless of who else has their addresses.
     Only(Vec<CustomerId>),
 }
 
@@ -52,6 +55,8 @@ struct PendingAttempt {
     attempt: DeliveryPermit,
     demand: Option<BudgetDemand>,
     missing: BTreeSet<String>,
+    /// Whether the broadcast reaches the address through another customer, if that has been checked.
+    is_further_copy: Option<bool>,
 }
 
 struct SimulatedSender {
@@ -64,14 +69,30 @@ struct SimulatedSender {
 }
 
 impl JourneyService {
-    pub(super) async fn forecast(
+    /// The future is boxed, because the forecast of a page needs those of the customers who share its addresses.
+    pub(super) fn forecast(
+        &self,
+        shard: ShardId,
+        scope: ForecastScope,
+        snapshot: EnvironmentSnapshot,
+        journey: Arc<Journey>,
+        step: Option<StepId>,
+    ) -> BoxFuture<'_, Result<AudiencePage, RpcError>> {
+        Box::pin(self.simulate_delivery(shard, scope, snapshot, journey, step))
+    }
+
+    async fn simulate_delivery(
         &self,
         shard: ShardId,
         scope: ForecastScope,
         mut snapshot: EnvironmentSnapshot,
         journey: Arc<Journey>,
         step: Option<StepId>,
-    ) -> Result<AudiencePage, QueryError> {
+    ) -> Result<AudiencePage, RpcError> {
+        let request = match &scope {
+            ForecastScope::After(_, request) if self.list.sends_one_copy() => Some(request.clone()),
+            _ => None,
+        };
         // The author of a correction wants to know what resuming would send.
         let hold = journey.entry.broadcast().and_then(|_| snapshot.settings.journey_pauses.remove(&journey.id));
         let is_paused = hold.is_some_and(|hold| hold.until.is_none_or(|until| snapshot.at < until));
@@ -97,7 +118,7 @@ impl JourneyService {
                 }
             };
             match scope {
-                ForecastScope::After(after) => {
+                ForecastScope::After(after, _) => {
                     let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::History)
                         .with_budget(|| is_full.get() || is_late());
                     for customer in &mut scan {
@@ -115,6 +136,9 @@ impl JourneyService {
         };
         let (mut sender, mut pending) = self.customers.served(shard)?.scan(scan_shard).await?;
         while !pending.is_empty() {
+            if let Some(request) = &request {
+                self.mark_further_copies(&sender, &mut pending, request).await?;
+            }
             let library = &sender.snapshot.library;
             let addresses = pending
                 .iter()
@@ -137,6 +161,28 @@ impl JourneyService {
         Ok(sender.page)
     }
 
+    async fn mark_further_copies(
+        &self,
+        sender: &SimulatedSender,
+        pending: &mut [PendingAttempt],
+        request: &pb::GetAudienceRequest,
+    ) -> Result<(), RpcError> {
+        let (attempts, copies): (Vec<_>, Vec<_>) = pending
+            .iter_mut()
+            .filter(|it| !it.attempt.lacks_items)
+            .filter_map(|it| {
+                let kind = sender.channel(&it.attempt).kind;
+                let copy = baton_actors::broadcast_copy(it.forecast.customer().id(), kind, &it.attempt)?;
+                let destination = self.list.destination(kind, &it.attempt.address, &it.attempt.country_traits)?;
+                Some((it, (copy, destination.address)))
+            })
+            .unzip();
+        for (attempt, is_further) in attempts.into_iter().zip(self.further_copies(copies, request).await?) {
+            attempt.is_further_copy = Some(is_further);
+        }
+        Ok(())
+    }
+
     /// The outcome of an attempt that only reads items. Attachments are not downloaded.
     async fn prepare(&self, library: &DefinitionsLibrary, attempt: &DeliveryPermit) -> Option<AttemptOutcome> {
         let documents = library.version(attempt.version).filter(|_| attempt.lacks_items)?;
@@ -157,7 +203,7 @@ impl SimulatedSender {
         missing: BTreeSet<String>,
     ) -> Option<PendingAttempt> {
         if let Some(attempt) = forecast.next_attempt(&self.snapshot.environment()) {
-            return Some(PendingAttempt { forecast, attempt, demand, missing });
+            return Some(PendingAttempt { forecast, attempt, demand, missing, is_further_copy: None });
         }
         let (field, reason) = match forecast.result() {
             PredictedOutcome::Sent if self.is_paused => (HELD, ReasonCode::Paused.as_str().to_owned()),
@@ -192,14 +238,14 @@ impl SimulatedSender {
         listed: &RecipientSuppressions,
     ) -> Option<PendingAttempt> {
         let outcome = prepared.unwrap_or_else(|| self.deliver(&mut pending, listed));
-        let PendingAttempt { mut forecast, attempt, demand, missing } = pending;
+        let PendingAttempt { mut forecast, attempt, demand, missing, .. } = pending;
         forecast.settle(&attempt, outcome, &self.snapshot.environment());
         self.advance(forecast, demand, missing)
     }
 
     fn deliver(
         &mut self,
-        PendingAttempt { forecast, attempt, demand, missing }: &mut PendingAttempt,
+        PendingAttempt { forecast, attempt, demand, missing, is_further_copy }: &mut PendingAttempt,
         listed: &RecipientSuppressions,
     ) -> AttemptOutcome {
         let customer = forecast.customer();
@@ -226,6 +272,9 @@ impl SimulatedSender {
         {
             return AttemptOutcome::Refused(reason);
         }
+        if *is_further_copy == Some(true) {
+            return AttemptOutcome::Refused(Reason::shared_address());
+        }
         if let Some(charge) = attempt.charge.as_ref().filter(|_| !forecast.is_at_other_message()) {
             let extra_parts = match rendered {
                 Some(RenderedMessage::Note(note)) if channel.kind == ChannelKind::Sms && channel.is_cost_per_part => {
@@ -244,8 +293,8 @@ impl SimulatedSender {
             });
             demand.cost = demand.cost.plus(charge.cost).plus(channel.cost.times(extra_parts));
         }
-        if attempt.is_to_customer() && !forecast.is_at_other_message() {
-            let kind = AddressKind::ALL.into_iter().find(|kind| channel.address_trait() == Some(kind.name()));
+        if attempt.is_to_customer() && !forecast.is_at_other_message() && is_further_copy.is_none() {
+            let kind = AddressKind::of_channel(channel.kind);
             let address = kind.and_then(|kind| LookupAddress::from_traits(kind, &customer.sections().profile.traits));
             self.page.recipients.extend(address.map(|address| (customer.id().clone(), address)));
         }

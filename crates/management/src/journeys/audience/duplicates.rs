@@ -1,9 +1,13 @@
-//! Counts the addresses that would get a message more than once. The customers who share an address are on different
-//! pages, so it is counted with the recipient who has the second-lowest id.
+//! Finds the recipients who share an address. They are on different pages, so each looks at those with lower ids. An
+//! address that would get a message more than once is counted with its second recipient, and a broadcast is assumed to
+//! reach it through the first.
 
 use std::collections::BTreeSet;
 
+use baton_model::address::LookupAddress;
+use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{CustomerId, JourneyId, StepId};
+use baton_ports::courier::BroadcastCopy;
 use baton_ports::errors::ClusterError;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
@@ -22,27 +26,56 @@ impl JourneyService {
     pub(super) async fn count_duplicates(
         &self,
         mut page: AudiencePage,
-        mut request: pb::GetAudienceRequest,
+        request: &pb::GetAudienceRequest,
     ) -> Result<AudiencePage, RpcError> {
         let recipients = std::mem::take(&mut page.recipients);
-        let addresses = recipients.iter().map(|(_, address)| address.clone()).collect();
+        for (earlier, (id, address)) in
+            self.earlier_recipients(&recipients, request).await?.into_iter().zip(&recipients)
+        {
+            if earlier == 1 {
+                page.add(DUPLICATES, address.kind().name(), id);
+            }
+        }
+        Ok(page)
+    }
+
+    /// Returns for each message of a broadcast whether that has reached its address through another customer, or would.
+    pub(super) async fn further_copies(
+        &self,
+        copies: Vec<(BroadcastCopy, CanonicalAddress)>,
+        request: &pb::GetAudienceRequest,
+    ) -> Result<Vec<bool>, RpcError> {
+        if copies.is_empty() {
+            return Ok(Vec::new());
+        }
+        let customers: Vec<_> = copies.iter().map(|(copy, _)| (copy.customer.clone(), copy.address.clone())).collect();
+        // Any message takes the broadcast, also that of another variant.
+        let request = pb::GetAudienceRequest { step: String::new(), ..request.clone() };
+        let earlier = self.earlier_recipients(&customers, &request).await?;
+        let taken = self.list.taken_addresses(copies).await.map_err(ClusterError::from)?;
+        Ok(taken.into_iter().zip(earlier).map(|(is_taken, earlier)| is_taken.unwrap_or(earlier > 0)).collect())
+    }
+
+    /// Returns for each customer how many others with that address and a lower id would get the message.
+    async fn earlier_recipients(
+        &self,
+        customers: &[(CustomerId, LookupAddress)],
+        request: &pb::GetAudienceRequest,
+    ) -> Result<Vec<usize>, RpcError> {
+        let addresses = customers.iter().map(|(_, address)| address.clone()).collect();
         let mut earlier = self.customer_service.find_all(addresses).await.map_err(ClusterError::unavailable)?;
-        for (holders, (id, _)) in earlier.iter_mut().zip(&recipients) {
+        for (holders, (id, _)) in earlier.iter_mut().zip(customers) {
             holders.0.retain(|holder| holder < id);
         }
         let candidates: Vec<_> = earlier.iter().flat_map(|holders| &holders.0).map(ToString::to_string).collect();
         let mut reached = BTreeSet::new();
         for some in candidates.chunks(PAGE_SIZE_MAX) {
-            request.customer_ids = some.to_vec();
+            let request = pb::GetAudienceRequest { customer_ids: some.to_vec(), ..request.clone() };
             let audience = self.recipients_among(&self.forwarder.for_new_call(), &request).await?;
             reached.extend(audience.sent.into_iter().flat_map(|count| count.customer_ids));
         }
-        for (holders, (id, address)) in earlier.iter().zip(&recipients) {
-            if holders.0.iter().filter(|holder| reached.contains(holder.as_str())).count() == 1 {
-                page.add(DUPLICATES, address.kind().name(), id);
-            }
-        }
-        Ok(page)
+        let is_reached = |holder: &&CustomerId| reached.contains(holder.as_str());
+        Ok(earlier.iter().map(|holders| holders.0.iter().filter(is_reached).count()).collect())
     }
 
     /// Names those of the request's customers who would get the message.
@@ -76,7 +109,7 @@ impl JourneyService {
                     journey.clone(),
                     step.clone(),
                 );
-                reached.extend(Box::pin(page).await?.recipients.iter().map(|(id, _)| id.to_string()));
+                reached.extend(page.await?.recipients.iter().map(|(id, _)| id.to_string()));
             }
         }
         Ok(naming(reached))

@@ -5,6 +5,7 @@
 //! reserved slot at a provider.
 
 mod codes;
+mod one_copy;
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -136,6 +137,7 @@ impl AttemptJob {
         let route = route(&permit);
         let screening = self.screening(&permit);
         let has_own_link = permit.topic.is_some() && permit.is_to_customer();
+        let copy = self.broadcast_copy(&permit);
         let mut delivery = match self.render(permit, screening.destination.as_ref()) {
             Ok(delivery) => delivery,
             Err(ended) => return ended.into(),
@@ -146,6 +148,12 @@ impl AttemptJob {
         }
         if let Err(error) = self.attach_promptly(&mut delivery.message, delivery.category).await {
             return items_error_outcome(error, &delivery.sensitive).into();
+        }
+        // Only a message that could be rendered takes the broadcast from the other customers with its address.
+        if let Some(copy) = copy
+            && let Err(outcome) = self.claim_address(copy, &screening).await
+        {
+            return outcome.into();
         }
         let began = ports.clock.machine_now();
         let mut late_admissions = if admission.is_none() {

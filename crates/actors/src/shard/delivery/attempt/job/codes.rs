@@ -26,9 +26,16 @@ impl AttemptJob {
         if shown.is_empty() {
             return Ok(());
         }
-        if let Some(reason) = self.ports.courier.refusal(&self.customer, &permit.channel, &self.screening(permit)).await
-        {
+        let screening = self.screening(permit);
+        if let Some(reason) = self.ports.courier.refusal(&self.customer, &permit.channel, &screening).await {
             return Err(AttemptOutcome::Refused(reason));
+        }
+        if let Some(copy) = self.broadcast_copy(permit) {
+            // A message that cannot be rendered must not take the broadcast from another customer.
+            let mut sample = permit.clone();
+            sample.vars.extend(items.clone());
+            self.render(sample, None)?;
+            self.claim_address(copy, &screening).await?;
         }
         for (name, pool) in shown {
             let reason = match self.ports.codes.take(pool.clone(), permit.enrolment).await {
