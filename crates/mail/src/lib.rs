@@ -38,7 +38,7 @@ pub enum ReceivedEmail {
 
 /// Reads a raw email (RFC 5322). Returns `None` if it is not a report and has no sender.
 pub fn read(raw: &[u8]) -> Option<ReceivedEmail> {
-    let raw = &raw[..raw.len().min(EMAIL_BYTES_MAX)];
+    let raw = raw[..raw.len().min(EMAIL_BYTES_MAX)].trim_ascii_start();
     // A mail server that pipes an email to a program puts an mbox separator in front.
     let raw = match memchr::memchr(b'\n', raw) {
         Some(end) if raw.starts_with(b"From ") => &raw[end + 1..],

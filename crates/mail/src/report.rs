@@ -155,7 +155,7 @@ fn is_bounce(email: &MimePart<'_>, explanation: &str) -> bool {
     DAEMONS.iter().any(|name| from.contains(name))
         || email.header("x-failed-recipients").is_some()
         || (from.contains("postmaster@") && (says_so || has_failed(&subject)))
-        || (email.header("return-path") == Some("<>") && says_so)
+        || ((email.header("return-path") == Some("<>") || from.ends_with("<>")) && says_so)
 }
 
 /// Returns the server's own words: the text before the quoted original, and without the original's subject.

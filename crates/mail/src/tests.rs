@@ -91,6 +91,7 @@ fn only_an_uncontradicted_code_proves_that_an_address_is_dead() {
         ("5.0.0", "550 User unknown", "RCPT TO", SuspectedDeadAddress),
         ("5.4.1", "550 5.4.1 Recipient address rejected: Access denied", "RCPT TO", SuspectedDeadAddress),
         ("5.4.4", "550 5.4.4 No route", "RCPT TO", SuspectedDeadAddress),
+        ("5.7.1", "554 5.7.1 Unknown addressee", "RCPT TO", Undelivered),
         ("5.0.0", "450 No such user", "RCPT TO", Undelivered),
         ("5.0.0", "535 No such user", "RCPT TO", Undelivered),
         ("5.3.5", "550 5.3.5 User not found", "RCPT TO", Undelivered),
@@ -164,6 +165,17 @@ fn wording_must_say_that_the_recipient_is_missing() {
         ("550 Recipient not found\n\nIf this recurs, ask whether a spam filter has blocked you.", true),
         ("The address may not exist. The server said: 550 Go away", false),
         ("The address may not exist", false),
+        ("550 That mailbox is invalid", true),
+        ("550 Non-existent username", true),
+        ("550 This address is not known here", true),
+        ("550 Response from server user unknown", true),
+        ("550 The recipient did not accept a valid invitation", false),
+        ("550 Certificate not valid for this recipient", false),
+        ("550 The recipient got an invalid attachment", false),
+        ("550 That account no longer exists", true),
+        ("550 Invalid username or password", false),
+        ("550 Your email address is not listed here", false),
+        ("550 Invalid return address", false),
         ("550 Invalid From address", false),
         ("550 Sending domain does not exist", false),
         ("550 Sender's mailbox not found", false),
@@ -222,6 +234,13 @@ fn a_feedback_report_is_a_complaint_unless_its_type_says_otherwise() {
         assert_eq!(outcomes(&report), vec![("a@b.example", RecipientOutcome::Complaint); expected], "{kind}");
         assert_eq!(report.references, ["ref"]);
     }
+}
+
+#[test]
+fn an_email_without_a_senders_address_is_a_report_if_it_says_that_delivery_has_failed() {
+    let failure = report(" \nFrom: Gateway <>\n\nUndeliverable:\n<a@b.example> is not a valid mailbox");
+    assert_eq!(outcomes(&failure), [("a@b.example", RecipientOutcome::SuspectedDeadAddress)]);
+    assert!(!matches!(read(b"From: Ada <>\n\nI am away."), Some(ReceivedEmail::Report(_))));
 }
 
 #[test]

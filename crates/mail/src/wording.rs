@@ -3,30 +3,40 @@
 //! Servers word one cause in countless ways, so this looks for a subject next to a predicate instead of whole phrases.
 
 /// The subjects that mean a mailbox.
-const MAILBOX: [&str; 6] = ["user", "userid", "mailbox", "recipient", "address", "account"];
+const MAILBOX: [&str; 8] = ["user", "userid", "username", "addressee", "mailbox", "recipient", "address", "account"];
 
 /// The subjects that mean a domain.
 const DOMAIN: [&str; 2] = ["domain", "host"];
 
-/// What makes the subject after it the sender's, as in "invalid From address".
-const OF_SENDER: [&str; 4] = ["your", "from", "sending", "ip"];
+/// What makes the subject after it the sender's, as in "invalid From address" or "your email address".
+const OF_SENDER: [&str; 9] =
+    ["your", "from", "return", "source", "sending", "connecting", "originating", "originator", "ip"];
 
-/// What says that the subject after it is missing, as in "no such user".
-const BEFORE_SUBJECT: [&str; 9] =
-    ["no such", "unknown", "invalid", "not a valid", "illegal", "unrouteable", "nonexistent", "not our", "not find"];
+/// What says that the subject before or after it is missing, as in "unknown user" or "the address is invalid".
+const MISSING: [&str; 8] =
+    ["unknown", "invalid", "illegal", "unrouteable", "unroutable", "nonexistent", "unrecognised", "unrecognized"];
 
-/// What says that the subject before it is missing, as in "the mailbox does not exist".
-const AFTER_SUBJECT: [&str; 6] = ["unknown", "not found", "not be found", "not exist", "not listed", "not recognized"];
+/// What says the same after "not", as in "the mailbox does not exist" or "not a valid user".
+const PRESENT: [&str; 11] =
+    ["exist", "exists", "existent", "find", "found", "known", "valid", "listed", "recognised", "recognized", "our"];
+
+/// The words that may be between "not" and what it negates.
+const FILLERS: [&str; 5] = ["a", "an", "be", "been", "longer"];
+
+/// The words that begin another phrase, so that what precedes them is not about what follows.
+const PHRASE_BEGINNINGS: [&str; 9] = ["at", "by", "for", "here", "in", "on", "to", "please", "with"];
 
 /// How many words may be between a subject and its predicate, as in "the address you entered could not be found".
 /// Words that are further apart are probably unrelated.
 const GAP_WORDS_MAX: usize = 3;
 
 /// Signs that the refusal is about the sender, the content, the mailbox's state or a passing fault.
-const OTHER_CAUSES: [&str; 26] = [
+const OTHER_CAUSES: [&str; 28] = [
     "sender",
     "client",
     "helo",
+    "password",
+    "authenticat",
     "your domain",
     "reverse dns",
     "spf",
@@ -115,26 +125,33 @@ pub(crate) fn tokens(text: &str) -> impl Iterator<Item = &str> {
 /// Whether the words of a clause say that one of `subjects` does not exist.
 fn names_missing(words: &[String], subjects: &[&str]) -> bool {
     let follows = |index: usize, any: &[&str]| words[..index].last().is_some_and(|word| any.contains(&&**word));
+    let is_of_sender = |index: usize| follows(index - usize::from(follows(index, &["email"])), &OF_SENDER);
     let is_subject =
-        |index: usize| words.get(index).is_some_and(|word| subjects.contains(&&**word)) && !follows(index, &OF_SENDER);
+        |index: usize| words.get(index).is_some_and(|word| subjects.contains(&&**word)) && !is_of_sender(index);
     (0..words.len()).any(|start| {
-        let precedes_subject = |predicate: &&str| {
-            let end = start + predicate.split(' ').count();
-            starts_with(&words[start..], predicate) && (end..=end + GAP_WORDS_MAX).any(is_subject)
+        let Some(length) = predicate_length(&words[start..]) else {
+            return is_subject(start) && follows(start, &["no"]);
         };
-        let follows_subject = |predicate: &&str| {
-            starts_with(&words[start..], predicate) && (start.saturating_sub(GAP_WORDS_MAX + 1)..start).any(is_subject)
-        };
-        let is_guess = follows(start, &["may", "might"]);
-        BEFORE_SUBJECT.iter().any(precedes_subject)
-            || (AFTER_SUBJECT.iter().any(follows_subject) && !is_guess)
-            || (is_subject(start) && follows(start, &["no"]))
+        let end = start + length;
+        let ends_phrase = words.get(end).is_none_or(|next| PHRASE_BEGINNINGS.contains(&&**next));
+        let has_later_subject = !ends_phrase && (end..=end + GAP_WORDS_MAX).any(is_subject);
+        // An adjective before another noun is about that, as in "mailbox unavailable invalid DNS record". The exception
+        // is "unknown", which servers usually put after its subject.
+        let may_follow_subject = ends_phrase || length > 1 || words[start] == "unknown";
+        let has_earlier_subject =
+            may_follow_subject && (start.saturating_sub(GAP_WORDS_MAX + 1)..start).any(is_subject);
+        (has_later_subject || has_earlier_subject) && !follows(start, &["may", "might"])
     })
 }
 
-fn starts_with(words: &[String], phrase: &str) -> bool {
-    let mut words = words.iter();
-    phrase.split(' ').all(|wanted| words.next().is_some_and(|word| word == wanted))
+/// Returns the number of words with which a clause goes on to say that something is missing, if it does.
+fn predicate_length(words: &[String]) -> Option<usize> {
+    let is = |index: usize, any: &[&str]| words.get(index).is_some_and(|word| any.contains(&&**word));
+    if is(0, &["not", "non"]) || (is(0, &["no"]) && is(1, &["longer"])) {
+        let negated = if is(1, &FILLERS) { 2 } else { 1 };
+        return is(negated, &PRESENT).then_some(negated + 1);
+    }
+    if is(0, &["no"]) && is(1, &["such"]) { Some(2) } else { is(0, &MISSING).then_some(1) }
 }
 
 fn is_host_name(word: &str) -> bool {
