@@ -42,10 +42,13 @@ impl SuppressionList {
     }
 
     /// Brings the records of a customer's addresses up to date after a step, a merge or a change of address.
-    pub async fn follow_profile(&self, customer: StatingCustomer) -> Result<(), SuppressionError> {
+    pub async fn follow_profile(&self, mut customer: StatingCustomer) -> Result<(), SuppressionError> {
         self.write_concealed_statements(self.compare(vec![customer.clone()], StatingCustomer::inherited).await?)
             .await?;
         self.list_opt_outs(vec![customer.clone()]).await?;
+        // An opt-in says nothing about the addresses that the customer no longer has.
+        customer.former_addresses.clear();
+        customer.opted_out_at = None;
         let lifts = self.compare(vec![customer], StatingCustomer::reversed).await?;
         self.audit_lifts(&lifts, None).await?;
         self.write_statements(lifts).await.map(drop)
