@@ -91,13 +91,14 @@ impl Customer {
         let at = opt_out.at;
         let may_be_undated = |proof| matches!(proof, Proof::Live | Proof::DoubleOptIn(_) | Proof::Replayed);
         let yields = |it: &OptIn| may_be_undated(it.proof) && it.grant == grant && it.at > at;
-        if self.opt_ins.iter().any(yields) {
+        if let Some(yielded_at) = self.opt_ins.iter().filter(|it| yields(it)).map(|it| it.at).max() {
             if opt_out.holds.is_certain() {
                 self.opt_outs = self.opt_outs_without_opt_ins();
                 self.opt_ins.retain(|opt_in| !yields(opt_in) || opt_in.proof != Proof::Live);
             }
             opt_out = opt_out.through("an opt-in that arrived earlier");
-            self.opt_outs.push(OptOut { at: now, ..opt_out.holding(Truth::Maybe) });
+            // It may count as of that opt-in, when the customer had another address, or as of its own arrival.
+            self.opt_outs.extend([yielded_at, now].map(|at| OptOut { at, ..opt_out.holding(Truth::Maybe) }));
         }
         self.opt_outs.retain(|known| !known.is_same(&opt_out));
         self.opt_outs.push(opt_out);
