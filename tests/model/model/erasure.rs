@@ -61,7 +61,7 @@ impl Model {
         self.opt_out(id, &opt_out);
         for (mailbox, is_recorded) in self.last_addresses(id) {
             let entry = OptOut { author: Some(id), ..opt_out.holding(opt_out.holds & is_recorded) };
-            self.list_mut(mailbox).add_own(entry.through("the list"));
+            self.list[mailbox as usize].add_own(entry.through("the list"), self.step);
         }
     }
 

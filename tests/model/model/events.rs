@@ -109,6 +109,7 @@ impl Model {
             at: self.now(),
             holds: Truth::Yes,
             step: self.step,
+            listed_in: None,
             author: None,
             is_unticked: Truth::No,
             via: Vec::new(),

@@ -1,7 +1,7 @@
 //! The suppression list, and the routes by which an address gets on it. See `docs/guides/suppression-list.md`.
 
 use super::customer::State;
-use super::statement::{Cause, OptIn, OptOut, Time};
+use super::statement::{Cause, OptIn, OptOut, Proof, Time};
 use super::{Model, Truth, require};
 use crate::operation::{Id, Mailbox};
 
@@ -24,22 +24,27 @@ pub(crate) struct AddressRecord {
 }
 
 impl AddressRecord {
-    /// Whether the entry holds, and no opt-in of its author or of a proven holder has lifted it.
+    /// Whether the entry holds, and no opt-in of its author or of a proven holder has lifted it. An opt-in that
+    /// found no entry to lift counts only while its author stays at the address.
     pub(super) fn is_active(&self, entry: &OptOut) -> Truth {
-        let lifts =
-            |opt_in: &OptIn| entry.is_reversed_by(&[*opt_in]) & (opt_in.is_proven | self.is_own(entry, opt_in.author));
+        let lifts = |opt_in: &OptIn| {
+            entry.is_reversed_by(&[*opt_in])
+                & (opt_in.is_proven | self.is_own(entry, opt_in.author))
+                & Truth::certain_if(entry.listed_in <= Some(opt_in.step))
+        };
         if entry.cause.is_ban() { entry.holds } else { entry.holds & !Truth::any(self.opt_ins.iter().map(lifts)) }
     }
 
     /// An opt-out keeps its time, so a later lift may have ended it already.
-    pub(super) fn add_own(&mut self, mut entry: OptOut) {
+    pub(super) fn add_own(&mut self, mut entry: OptOut, step: usize) {
         let is_it = |known: &OptOut| known.is_same(&entry) && known.author == entry.author;
         if !entry.holds.is_possible() || self.listed.iter().any(is_it) {
             return;
         }
         let is_latest = self.lifted_at < Some(entry.at) && !entry.is_reversed_by(&self.opt_ins).is_possible();
-        let known = Truth::any(self.entries.extract_if(.., |known| is_it(known)).map(|known| known.holds));
-        entry.holds = known | (entry.holds & Truth::certain_if(is_latest));
+        let known: Vec<_> = self.entries.extract_if(.., |known| is_it(known)).collect();
+        entry.holds = Truth::any(known.iter().map(|it| it.holds)) | (entry.holds & Truth::certain_if(is_latest));
+        entry.listed_in = known.first().map_or((entry.step < step).then_some(step), |known| known.listed_in);
         self.listed.extend(entry.holds.is_certain().then(|| entry.clone()));
         self.entries.push(entry);
     }
@@ -81,8 +86,21 @@ impl Model {
                 let given_up = customer.former.iter().filter(|(_, former)| opt_out.at < former.known_at);
                 let formers = formers.chain(given_up.map(|(mailbox, _)| (*mailbox, Truth::Maybe)));
                 for (mailbox, is_theirs) in formers.chain(customer.address.map(|own| (own, Truth::Yes))) {
-                    self.list_mut(mailbox).add_own(entry.holding(holds & is_theirs));
+                    self.list[mailbox as usize].add_own(entry.holding(holds & is_theirs), self.step);
                 }
+            }
+            self.carry_opt_ins(id);
+        }
+    }
+
+    /// An opt-in from a step or a merge may lift the customer's own entries at an address that they get later.
+    fn carry_opt_ins(&mut self, id: Id) {
+        let Some(mailbox) = self.customer(id).address else { return };
+        let has_aliases = self.ids_of(id).len() > 1;
+        for opt_in in self.customer(id).opt_ins.clone() {
+            let carried = OptIn { author: id, is_proven: Truth::No, holds: Truth::Maybe, ..opt_in };
+            if (has_aliases || opt_in.proof == Proof::JourneyStep) && !self.list(mailbox).opt_ins.contains(&carried) {
+                self.list_mut(mailbox).opt_ins.push(carried);
             }
         }
     }

@@ -32,6 +32,8 @@ pub(crate) struct OptOut {
     pub holds: Truth,
     /// The step in which it arrived.
     pub step: usize,
+    /// The step in which it reached an address, if that was later.
+    pub listed_in: Option<usize>,
     /// The customer whose own opt-out an entry of the list is.
     pub author: Option<Id>,
     /// Whether it refuses a consent that the customer has never given.
