@@ -63,7 +63,10 @@ impl EarlierOptOuts {
         let mut after = None;
         loop {
             let (last, customers) = served.scan(move |records| read_page(records, after.as_ref())).await?;
-            self.list.attribute_opt_outs(customers.clone()).await.map_err(ClusterError::from)?;
+            // The job also runs after a split or a restore, when an entry without an author is several people's.
+            if self.customers.system.topology().has_unlisted_opt_outs {
+                self.list.attribute_opt_outs(customers.clone()).await.map_err(ClusterError::from)?;
+            }
             self.list.list_opt_outs(customers).await.map_err(ClusterError::from)?;
             if last.is_none() {
                 return Ok(());

@@ -40,6 +40,22 @@ async fn after_an_upgrade_marketing_waits_for_the_list_and_an_opt_in_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn after_the_restore_of_the_current_format_no_customer_owns_the_opt_out_of_two() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut shop = RecipientFixture::start("").await;
+    for id in ["ada", "ben"] {
+        let stated = traits(id, &json!({"email": "home@example.org"}));
+        shop.ingest([stated, consent(id, "granted"), consent(id, "denied")]).await;
+    }
+    shop.ingest([traits("ben", &json!({"email": "ben@example.org"}))]).await;
+    shop.operator.run(&format!("backup {}", directory.path().display())).await;
+    shop.replace(1).await;
+    shop.operator.run(&format!("restore {}", directory.path().display())).await;
+    eventually("the job has run", async || shop.operator.last_run("earlier-opt-outs").await).await;
+    assert_eq!(shop.ingest([consent("ada", "granted")]).await, ["opt_out_kept"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn after_the_restore_of_an_older_format_marketing_waits_for_the_list_and_an_opt_in_counts() {
     let directory = tempfile::tempdir().unwrap();
     let mut shop = shop_of_format_10().await;
