@@ -279,6 +279,11 @@ impl SuppressionList {
         for ((opt_in, channel), mut listed) in pairs.into_iter().zip(all) {
             let subject = opt_in.subject();
             let Some(effective) = opt_in.customer.recipient().opt_in(&subject, channel.kind) else { continue };
+            // A repeated event says nothing about an address that the customer has got since.
+            let address_since = channel.address_trait().and_then(|name| opt_in.customer.profile.address_since(name));
+            if matches!(results[opt_in.index], EventOutcome::Duplicate(_)) && address_since > Some(effective.at) {
+                continue;
+            }
             for record in &mut listed.own {
                 record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe);
             }
