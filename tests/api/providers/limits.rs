@@ -89,6 +89,10 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
             200
         );
     };
+    let advance = async |fixture: &ProviderFixture, to: &str| {
+        let request = json!({"to": to, "by": "test"}).to_string();
+        assert_eq!(fixture.operator.post("/baton.admin.v1.ClusterService/AdvanceClock", &request).await.status, 200);
+    };
     // A customer's failures count once, so only the last of these messages causes the stop.
     fixture.add_customer("c0", twilio, &json!({})).await;
     for _ in 0..25 {
@@ -100,7 +104,10 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
             fixture.operator.client().ask(request, async |node, request| node.messages().list(request).await).await;
         Some(listed.unwrap().messages).filter(|all| all.iter().filter(|it| it.state == "accepted").count() == 25)
     };
-    for message in eventually("one customer's receipts", all_accepted).await {
+    let accepted = eventually("one customer's receipts", all_accepted).await;
+    // Failures without a delay would count as refusals, and an accepted probe would end the stop before its report.
+    advance(&fixture, "2026-01-05T09:00:01Z").await;
+    for message in accepted {
         report(&fixture, &message, "UNDELIVERED").await;
     }
     for number in 1..20 {
@@ -123,11 +130,7 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
     fixture.add_customer("other", twilio, &json!({})).await;
     assert_eq!(fixture.send("other", "twilio").await.attempts[0].provider, "twilio", "another journey keeps it");
 
-    let advance = async |to: &str| {
-        let request = json!({"to": to, "by": "test"}).to_string();
-        assert_eq!(fixture.operator.post("/baton.admin.v1.ClusterService/AdvanceClock", &request).await.status, 200);
-    };
-    advance("2026-01-05T09:00:20Z").await;
+    advance(&fixture, "2026-01-05T09:00:20Z").await;
     let probe = async || {
         // The clock stands still, so a customer's second message would not be listed as the newest.
         let customer = unique_id();
@@ -138,7 +141,7 @@ async fn a_fallback_takes_over_while_a_provider_does_not_deliver() {
     vonage.take_requests();
     report(&fixture, &lost, "UNDELIVERED").await;
     assert_eq!(vonage.wait_for_requests().await.len(), 1, "the fallback gets the lost probe");
-    advance("2026-01-05T09:00:40Z").await;
+    advance(&fixture, "2026-01-05T09:00:40Z").await;
     report(&fixture, &eventually("another probe", probe).await, "DELIVERED").await;
     eventually("the end of the stop", async || fixture.operator.try_run("cluster health").await.ok()).await;
 }
