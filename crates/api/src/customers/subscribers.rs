@@ -80,6 +80,11 @@ impl Holder {
         self.is_provisional() || self.ids.iter().any(is_address)
     }
 
+    /// Whether the customer is provisional, or was until a service used their id.
+    fn is_subscriber(&self) -> bool {
+        self.is_provisional() || LookupAddress::new(AddressKind::Email, self.id.as_str()) == self.email
+    }
+
     /// Whether this customer has claimed the address of a provisional one.
     pub(crate) fn claims(&self, other: &Self) -> bool {
         let has_claimed =
@@ -181,7 +186,7 @@ impl CustomerService {
         let mut customer =
             self.customers.served_for(id)?.read(move |records| StatingCustomer::read(records, name)).await?;
         let own = customer.email();
-        let at_own_address = subscribers.iter().filter(|it| it.is_provisional() && it.email == own);
+        let at_own_address = subscribers.iter().filter(|it| it.is_subscriber() && it.email == own);
         customer.subscribed_purposes = at_own_address.flat_map(|subscriber| subscriber.consents.clone()).collect();
         let address = |email: LookupAddress| self.list.destination(ChannelKind::Email, email.as_str(), &Fields::new());
         let addresses = subscribers.into_iter().filter_map(|subscriber| address(subscriber.email?));
