@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use baton_customer::{Customer, CustomerHead, HistoryInput, HistoryRow, SectionSet, StoredCustomer, StoredSections};
 use baton_model::access::{ApiKey, KeyHash, Keyring, Role};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
@@ -82,7 +83,8 @@ fn concealed_address_matches_golden_bytes() {
     assert_eq!(list::decode_changes(&sent).unwrap(), changes);
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (mut rows, _) =
-        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0)).unwrap();
+        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0), DataFormat(10))
+            .unwrap();
     rows.push(RowWrite { key: "changes".into(), value: Some(sent) });
     let written: Vec<_> = rows.iter().map(text).collect();
     assert_eq!(written, golden("concealed-1.txt", &written));

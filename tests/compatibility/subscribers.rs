@@ -1,6 +1,7 @@
 //! The rows about subscribers and erased addresses, of format 10.
 
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, Customer, StoredCustomer, StoredSections};
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::identity::{IdentityStatus, MergeSettings};
 use baton_model::permission::{Preference, StatementBasis};
@@ -26,7 +27,8 @@ fn rows_about_subscribers_match_golden_bytes() {
 
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let erased = vec![SuppressionChange::MarkErased(ListKey(9))];
-    let (mut rows, _) = suppression_list::apply(&*stored(&directories[0], "addresses-1.txt"), erased, at).unwrap();
+    let (mut rows, _) =
+        suppression_list::apply(&*stored(&directories[0], "addresses-1.txt"), erased, at, DataFormat(10)).unwrap();
     // The merge settings of that layout are only read.
     rows.extend([merges::request_write(&request), crate::row("5a0000 03010000")]);
 

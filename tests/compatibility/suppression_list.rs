@@ -1,5 +1,6 @@
 //! The rows of the suppression list, of format 8, and the changes that nodes send each other.
 
+use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, ShardId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
@@ -43,7 +44,8 @@ fn entries_and_token_owners_match_golden_bytes() {
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
 
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (written, _) = rows::apply(stored(&directories[0], "items-1.txt").as_ref(), changes, at).unwrap();
+    let (written, _) =
+        rows::apply(stored(&directories[0], "items-1.txt").as_ref(), changes, at, DataFormat(10)).unwrap();
     let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
     assert_eq!(written, golden("suppression-list-1.txt", &written));
     let read = stored(&directories[1], "suppression-list-1.txt");
@@ -72,7 +74,7 @@ fn an_entry_says_since_when_it_was_active() {
     };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
-    let (written, _) = rows::apply(empty.as_ref(), vec![state(1), state(2)], Timestamp::MAX).unwrap();
+    let (written, _) = rows::apply(empty.as_ref(), vec![state(1), state(2)], Timestamp::MAX, DataFormat(10)).unwrap();
     let written: Vec<_> = written.iter().map(text).collect();
     assert_eq!(written, golden("suppression-list-2.txt", &written));
     let record = rows::record(stored(&directories[1], "suppression-list-2.txt").as_ref(), ListKey(1)).unwrap().unwrap();
@@ -80,8 +82,8 @@ fn an_entry_says_since_when_it_was_active() {
 }
 
 #[test]
-fn the_author_of_a_withdrawal_matches_golden_bytes() {
-    let author = OptOutAuthor::new(&"ada".parse().unwrap(), StatementBasis::Unticked);
+fn each_kind_of_statement_matches_golden_bytes() {
+    let [alias, author] = ["v7", "ada"].map(|id| OptOutAuthor::new(&id.parse().unwrap(), StatementBasis::Unticked));
     let scope = SuppressionScope::Purpose("ads".parse().unwrap());
     let state = |action| {
         let address = CanonicalAddress { kind: ChannelKind::Email, text: "ada@example.org".to_owned() };
@@ -90,19 +92,22 @@ fn the_author_of_a_withdrawal_matches_golden_bytes() {
         SuppressionChange::State { key: ListKey(1), national: None, statement }
     };
     let changes = vec![
-        state(SuppressionAction::OptOut(scope.clone(), author)),
-        state(SuppressionAction::Attribute(scope.clone(), None, author)),
+        state(SuppressionAction::OptOut(scope.clone(), alias)),
+        state(SuppressionAction::Attribute(scope.clone(), Some(alias), author)),
         state(SuppressionAction::TakeBack(scope.clone(), author)),
+        state(SuppressionAction::Retain(SuppressionCause::Stop, SuppressionScope::Everything)),
+        state(SuppressionAction::Lift(vec![SuppressionCause::Stop], None)),
         SuppressionChange::MarkErased(ListKey(1)),
     ];
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
-    let (written, _) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH).unwrap();
+    let (written, _) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH, DataFormat(11)).unwrap();
     let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
     assert_eq!(written, golden("suppression-list-5.txt", &written));
     let record = rows::record(stored(&directories[1], "suppression-list-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();
-    assert_eq!((&record.entries[0].scope, record.entries[0].author, record.is_erased), (&scope, Some(author), true));
+    assert_eq!((&record.entries[1].scope, record.entries[1].author, record.is_erased), (&scope, Some(author), true));
+    assert_eq!((record.statements.len(), record.entries.iter().any(|entry| entry.is_active)), (5, false));
 }
 
 #[test]
@@ -115,14 +120,14 @@ fn the_claim_of_a_broadcast_matches_golden_bytes() {
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
-    let (written, effects) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH).unwrap();
+    let (written, effects) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH, DataFormat(11)).unwrap();
     let returned = RowWrite { key: "effects".into(), value: Some(rows::encode_effects(&effects)) };
     let written: Vec<_> = written.iter().chain([&sent, &returned]).map(text).collect();
     assert_eq!(written, golden("broadcast-claims-1.txt", &written));
 
     let claimed = stored(&directories[1], "broadcast-claims-1.txt");
     let is_taken = |changes| {
-        let (_, effects) = rows::apply(claimed.as_ref(), changes, Timestamp::UNIX_EPOCH).unwrap();
+        let (_, effects) = rows::apply(claimed.as_ref(), changes, Timestamp::UNIX_EPOCH, DataFormat(11)).unwrap();
         effects.last() == Some(&SuppressionEffect::BroadcastTaken)
     };
     let after_others =
@@ -149,8 +154,13 @@ fn imported_entry_matches_golden_bytes() {
         statement,
         import: ImportId::from_name("list.csv").0,
     };
-    let (writes, _) =
-        rows::apply(stored(&directories[0], "items-1.txt").as_ref(), vec![import], Timestamp::UNIX_EPOCH).unwrap();
+    let (writes, _) = rows::apply(
+        stored(&directories[0], "items-1.txt").as_ref(),
+        vec![import],
+        Timestamp::UNIX_EPOCH,
+        DataFormat(10),
+    )
+    .unwrap();
     let written: Vec<_> = writes.iter().map(text).collect();
     assert_eq!(written, golden("suppression-list-3.txt", &written));
     let mut record =

@@ -59,7 +59,7 @@ pub use self::migration::statement_from_opt_out;
 pub use self::notices::CustomerNotice;
 pub use self::screening::ScreeningRefusal;
 pub use self::stating_customer::StatingCustomer;
-pub use baton_model::suppression::{BY_ERASURE, BY_LINK, BY_PAGE};
+pub use baton_model::suppression::{BY_LINK, BY_PAGE};
 
 /// The capacity of each queue of writes, lookups and notices. Callers wait while it is full.
 const QUEUED_MAX: usize = 1_024;

@@ -1,13 +1,16 @@
 //! The suppression list: which messages must not go to an address, whichever customer has it.
 //!
-//! An address has one [`SuppressionEntry`] for each cause and scope. A [`SuppressionStatement`] activates or *lifts*
-//! (deactivates) entries. The newest statement wins, and a redelivered one changes nothing. A lifted entry is kept, so
-//! that an older opt-out that arrives late does not reactivate it.
+//! A [`SuppressionStatement`] activates or *lifts* (deactivates) entries, of which an address has one for each cause
+//! and scope. The record of an address stores dated statements and derives its entries from them. The newest statement
+//! therefore wins in any order of arrival, and two copies of a record are joined by the union of their statements.
 
 mod author;
 mod imports;
+mod stored;
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::slice::from_ref;
 
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;
@@ -17,9 +20,11 @@ use crate::profile::{ALL_TOPICS, Subscription};
 use crate::redaction::Masked;
 use crate::taxonomy::ChannelKind;
 use crate::text_id::{PurposeId, TopicId};
+use crate::time::to_millis;
 
 pub use self::author::OptOutAuthor;
 pub use self::imports::{ImportId, ImportedEntry};
+pub use self::stored::{StatementKind, StoredStatement};
 
 /// The types of channel whose addresses can be suppressed.
 pub const SUPPRESSIBLE_KINDS: [ChannelKind; 4] =
@@ -40,7 +45,7 @@ pub const BY_PAGE: &str = "preference page";
 /// stored the choice, so the report is only counted.
 pub const BY_CHANNEL_CHOICE: &str = "preference page, for one type of channel";
 
-/// The author of entries that are restored from an erased customer's tombstone.
+/// The source of entries that are restored from an erased customer's tombstone.
 pub const BY_ERASURE: &str = "erasure";
 
 /// Before data format 11, the source of an opt-out that a provisional customer has got from another customer.
@@ -49,10 +54,6 @@ pub const BY_OTHER_ID: &str = "another id with this address";
 /// How many recent statements per address are remembered to detect redelivery. Providers retry for hours, in which an
 /// address does not get dozens of statements.
 const SEEN_MAX: usize = 32;
-
-/// The most entries of an address. Beyond it the oldest lifted entry is forgotten; if there is none, all marketing is
-/// suppressed in place of one more topic or purpose.
-const ENTRIES_MAX: usize = 256;
 
 /// An address in its canonical form, on one type of channel.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -194,6 +195,8 @@ pub enum SuppressionAction {
     TakeBack(SuppressionScope, OptOutAuthor),
     /// Replaces the first author of an active unsubscribe by the second, after a merge or an upgrade.
     Attribute(SuppressionScope, Option<OptOutAuthor>, OptOutAuthor),
+    /// Adds an entry from the tombstone of an erased customer.
+    Retain(SuppressionCause, SuppressionScope),
 }
 
 impl SuppressionAction {
@@ -224,7 +227,7 @@ impl SuppressionAction {
     }
 }
 
-/// The newest statement about one cause and scope.
+/// What the statements about one cause and scope amount to, with the details of the newest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SuppressionEntry {
     /// Why the address is suppressed.
@@ -240,6 +243,8 @@ pub struct SuppressionEntry {
     /// The customer whose own opt-out it is, unless anyone else has asked for it too. Once it is lifted, the customer
     /// who has taken it back.
     pub author: Option<OptOutAuthor>,
+    /// Whether only the tombstones of erased customers have asked for it.
+    pub is_retained: bool,
     /// The id of the statement.
     pub id: String,
     /// Who made or reported the statement.
@@ -253,7 +258,9 @@ pub struct SuppressionEntry {
 pub struct SuppressionRecord {
     /// The readable address. The record is found by a keyed hash, so it also works without this.
     pub address: Option<CanonicalAddress>,
-    /// The entries, sorted by cause and scope.
+    /// The statements, oldest first.
+    pub statements: Vec<StoredStatement>,
+    /// The entries that they amount to, sorted by cause and scope.
     pub entries: Vec<SuppressionEntry>,
     /// Hashes of the most recent statements, oldest first.
     pub seen: Vec<u64>,
@@ -266,38 +273,30 @@ pub struct SuppressionRecord {
 impl SuppressionRecord {
     /// Applies a statement at `now`. Returns whether an entry became active or was lifted.
     pub fn apply(&mut self, statement: &SuppressionStatement, now: Timestamp) -> bool {
-        let (causes, scope, is_active) = match &statement.action {
-            SuppressionAction::Suppress(cause, scope) => (std::slice::from_ref(cause), Some(scope), true),
-            SuppressionAction::Lift(causes, scope) => (causes.as_slice(), scope.as_ref(), false),
-            SuppressionAction::OptOut(scope, _) => (&[SuppressionCause::Unsubscribe][..], Some(scope), true),
-            SuppressionAction::TakeBack(scope, _) => (&[SuppressionCause::Unsubscribe][..], Some(scope), false),
+        const UNSUBSCRIBE: &[SuppressionCause] = &[SuppressionCause::Unsubscribe];
+        let (kind, causes, scope, author) = match &statement.action {
+            SuppressionAction::Suppress(cause, scope) => (StatementKind::OptOut, from_ref(cause), Some(scope), None),
+            SuppressionAction::Retain(cause, scope) => (StatementKind::Retained, from_ref(cause), Some(scope), None),
+            SuppressionAction::OptOut(scope, author) => {
+                (StatementKind::OptOut, UNSUBSCRIBE, Some(scope), Some(*author))
+            }
+            SuppressionAction::TakeBack(scope, author) => {
+                (StatementKind::Lift, UNSUBSCRIBE, Some(scope), Some(*author))
+            }
+            SuppressionAction::Lift(causes, Some(scope)) => (StatementKind::Lift, &causes[..], Some(scope), None),
+            SuppressionAction::Lift(causes, None) => (StatementKind::Annulment, &causes[..], None, None),
             SuppressionAction::Attribute(scope, before, author) => {
                 self.attribute(scope, *before, *author);
                 return false;
             }
         };
-        let author = match statement.action {
-            SuppressionAction::OptOut(_, author) | SuppressionAction::TakeBack(_, author) => Some(author),
-            _ => None,
-        };
-        let names: Vec<&str> = causes.iter().map(|cause| cause.name()).collect();
-        let scope_name = scope.map_or_default(SuppressionScope::to_string);
-        // The hash includes the time, because the id of an imported row is often just the contact's id.
-        let time = statement.at.map_or_default(Timestamp::as_millisecond);
-        let hash =
-            xxh3_64(format!("{}\0{time}\0{is_active}\0{}\0{scope_name}", statement.id, names.join(",")).as_bytes());
-        let matches = |entry: &&SuppressionEntry| {
-            causes.contains(&entry.cause) && scope.is_none_or(|scope| *scope == entry.scope)
-        };
-        let mut pairs: Vec<_> = self.entries.iter().filter(matches).map(|it| (it.cause, it.scope.clone())).collect();
-        pairs.extend(causes.first().copied().zip(scope.cloned()).filter(|pair| !pairs.contains(pair)));
-        if pairs.is_empty() || self.seen.contains(&hash) {
+        let matches =
+            |known: &&StoredStatement| causes.contains(&known.cause) && scope.is_none_or(|scope| *scope == known.scope);
+        let known = self.statements.iter().filter(matches).map(|known| (known.cause, known.scope.clone()));
+        let mut pairs: BTreeSet<_> = known.chain(causes.first().copied().zip(scope.cloned())).collect();
+        if pairs.is_empty() || !self.remember(statement.hash(causes, scope)) {
             return false;
         }
-        if self.seen.len() == SEEN_MAX {
-            self.seen.remove(0);
-        }
-        self.seen.push(hash);
         for imported in &mut self.imports {
             imported.is_touched |= pairs.contains(&(imported.cause, imported.scope.clone()));
         }
@@ -306,21 +305,9 @@ impl SuppressionRecord {
             self.address = Some(statement.address.clone());
         }
         // A statement without a time must be the newest, even if the previous writer's clock was ahead.
-        let newest = self.entries.iter().map(|entry| entry.at).fold(now, Timestamp::max);
-        let at = statement.at.map_or(newest, |at| at.min(now));
-        let SuppressionStatement { id, by, detail, .. } = statement;
-        let entry = |(cause, scope)| SuppressionEntry {
-            cause,
-            scope,
-            is_active,
-            at,
-            active_since: None,
-            author,
-            id: id.clone(),
-            by: by.clone(),
-            detail: detail.clone(),
-        };
-        if !is_active && statement.at.is_some() {
+        let newest = self.statements.iter().map(|known| known.at).fold(now, Timestamp::max);
+        let at = to_millis(statement.at.map_or(newest, |at| at.min(now)));
+        if !kind.is_opt_out() && statement.at.is_some() {
             // If a lift has the same time as an opt-out, the opt-out wins. Unsubscribes are excepted, because the
             // caller has already resolved their ties.
             let is_tied = |existing: &SuppressionEntry| {
@@ -328,38 +315,39 @@ impl SuppressionRecord {
             };
             pairs.retain(|(cause, scope)| !self.entry(*cause, scope).is_some_and(is_tied));
         }
-        let is_changed = pairs.into_iter().map(entry).fold(false, |changed, entry| self.put(entry) | changed);
-        if scope.is_none() {
-            // An operator has withdrawn the entries, so they do not follow an earlier holder of the address either.
-            for entry in self.entries.iter_mut().filter(|entry| !entry.is_active && causes.contains(&entry.cause)) {
-                entry.active_since = None;
-            }
+        let SuppressionStatement { id, by, detail, .. } = statement;
+        let mut is_changed = false;
+        for (cause, scope) in pairs {
+            let [id, by, detail] = [id, by, detail].map(String::clone);
+            is_changed |= self.add(StoredStatement { at, delay: 0, kind, cause, scope, author, id, by, detail });
         }
         // After an erasure, only a new opt-out makes the address readable again, so that exports include it. A late
         // bounce does not.
-        if is_concealed && !(is_changed && is_active && causes != [SuppressionCause::Bounce]) {
+        if is_concealed && !(is_changed && kind.is_opt_out() && causes != [SuppressionCause::Bounce]) {
             self.conceal();
         }
         is_changed
     }
 
-    /// Adds the entries of another record of the same address, where they are newer.
+    /// Joins another copy of the record. Copies give the same entries in any order.
     pub fn merge(&mut self, other: Self) {
         self.merge_imports(&other);
         self.is_erased |= other.is_erased;
-        self.address = self.address.take().or(other.address);
-        for entry in other.entries {
-            self.put(entry);
+        self.address = self.address.take().max(other.address);
+        for hash in other.seen {
+            self.remember(hash);
         }
+        self.extend(other.statements);
     }
 
     /// Removes everything readable that could identify the recipient. The entries still apply.
     pub fn conceal(&mut self) {
         self.address = None;
-        for entry in &mut self.entries {
-            entry.id.clear();
-            entry.detail.clear();
+        for statement in &mut self.statements {
+            statement.id.clear();
+            statement.detail.clear();
         }
+        self.derive_entries();
     }
 
     /// Returns the entry for a cause and scope.
@@ -373,66 +361,31 @@ impl SuppressionRecord {
         self.entry(SuppressionCause::Unsubscribe, &SuppressionScope::Topic(topic)).filter(|entry| entry.is_active)
     }
 
-    /// Returns the entries that were active at an instant, and the lifts until then. Later statements may be those of
-    /// another person.
+    /// Returns the record as it was at an instant, because later statements may be those of another person. Corrections
+    /// of earlier statements still apply.
     #[must_use]
     pub fn as_of(mut self, instant: Timestamp) -> Self {
-        self.entries.retain_mut(|entry| {
-            if entry.at > instant
-                && let Some(since) = entry.active_since
-            {
-                entry.is_active = true;
-                entry.at = since;
-            }
-            entry.at <= instant
-        });
+        self.retain(|known| known.at <= instant || known.kind == StatementKind::Annulment);
         self
     }
 
-    /// Stores an entry unless a newer one is there. Returns whether that changed what is active.
-    fn put(&mut self, mut entry: SuppressionEntry) -> bool {
-        let is_topic = |entry: &SuppressionEntry| matches!(entry.scope, SuppressionScope::Topic(_));
-        if entry.is_active && entry.cause == SuppressionCause::Unsubscribe && entry.scope.is_general() {
-            // A general unsubscribe also overrides earlier subscriptions to single topics.
-            self.entries.retain(|existing| existing.is_active || !is_topic(existing) || existing.at > entry.at);
-        }
-        match self
-            .entries
-            .binary_search_by(|existing| (existing.cause, &existing.scope).cmp(&(entry.cause, &entry.scope)))
-        {
-            Ok(index) => {
-                let existing = &mut self.entries[index];
-                // Providers give times in whole seconds, so such a time counts as newer than any in the same second.
-                let is_same_second =
-                    entry.at.subsec_nanosecond() == 0 && entry.at.as_second() == existing.at.as_second();
-                let is_newer = entry.replaces(existing, entry.at >= existing.at || is_same_second);
-                if existing.is_active && entry.is_active {
-                    entry.join_authors(existing);
-                }
-                if existing.is_active {
-                    entry.active_since = Some(existing.first_at()).filter(|since| *since < entry.at);
-                } else if !entry.is_active {
-                    entry.active_since = existing.active_since;
-                }
-                is_newer && std::mem::replace(existing, entry).is_active != self.entries[index].is_active
-            }
-            Err(index) if self.entries.len() < ENTRIES_MAX || entry.scope.is_general() => {
-                let is_active = entry.is_active;
-                self.entries.insert(index, entry);
-                is_active
-            }
-            Err(_) if !entry.is_active => false,
-            Err(_) => {
-                let lifted = self.entries.iter().enumerate().filter(|(_, existing)| !existing.is_active);
-                match lifted.min_by_key(|(_, existing)| existing.at).map(|(index, _)| index) {
-                    Some(oldest) => {
-                        self.entries.remove(oldest);
-                        self.put(entry)
-                    }
-                    None => self.put(SuppressionEntry { scope: SuppressionScope::Marketing, ..entry }),
-                }
-            }
-        }
+    /// Notes the hash of a statement, and returns whether it is new.
+    fn remember(&mut self, hash: u64) -> bool {
+        let is_new = !self.seen.contains(&hash);
+        self.seen.extend(is_new.then_some(hash));
+        self.seen.drain(..self.seen.len().saturating_sub(SEEN_MAX));
+        is_new
+    }
+}
+
+impl SuppressionStatement {
+    /// Identifies a redelivery. It includes the time, because the id of an imported row is often just the contact's id.
+    fn hash(&self, causes: &[SuppressionCause], scope: Option<&SuppressionScope>) -> u64 {
+        let time = self.at.map_or_default(Timestamp::as_millisecond);
+        let is_active = !self.action.is_lift();
+        let causes: Vec<&str> = causes.iter().map(|cause| cause.name()).collect();
+        let scope = scope.map_or_default(SuppressionScope::to_string);
+        xxh3_64(format!("{}\0{time}\0{is_active}\0{}\0{scope}", self.id, causes.join(",")).as_bytes())
     }
 }
 

@@ -85,7 +85,9 @@ fn find_reference(text: &str) -> Option<(&str, ListKey)> {
 /// Describes an action for the audit log.
 pub fn describe(action: &SuppressionAction) -> String {
     match action {
-        SuppressionAction::Suppress(cause, scope) => format!("suppressed for {scope} ({})", cause.name()),
+        SuppressionAction::Suppress(cause, scope) | SuppressionAction::Retain(cause, scope) => {
+            format!("suppressed for {scope} ({})", cause.name())
+        }
         SuppressionAction::OptOut(scope, _) | SuppressionAction::Attribute(scope, ..) => {
             describe(&SuppressionAction::Suppress(SuppressionCause::Unsubscribe, scope.clone()))
         }

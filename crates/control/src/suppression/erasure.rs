@@ -10,8 +10,8 @@ use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedSta
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    CanonicalAddress, DestinationAddress, OptOutAuthor, SuppressionAction, SuppressionEntry, SuppressionScope,
-    SuppressionStatement,
+    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, SuppressionAction, SuppressionEntry,
+    SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -19,9 +19,10 @@ use baton_ports::erasure::ErasureIds;
 use baton_ports::record_store::Records;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange};
+use jiff::Timestamp;
 
 use super::stating_customer::statement;
-use super::{BY_ERASURE, ListHasher, SuppressionError, SuppressionList, new_statement_id};
+use super::{ListHasher, SuppressionError, SuppressionList, new_statement_id};
 
 /// The most addresses and tokens in one write, so that a restore delays opt-outs only briefly.
 const BATCH_SIZE: usize = 1_000;
@@ -86,6 +87,8 @@ impl SuppressionList {
     /// them.
     pub async fn erase(&self, tombstones: Vec<Tombstone>, shared: Vec<u128>) -> Result<(), SuppressionError> {
         self.catch_up().await?;
+        // In data format 10, only the source marks such an entry.
+        let retain = if self.has_authors() { SuppressionAction::Retain } else { SuppressionAction::Suppress };
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
             for tombstone in &tombstones {
@@ -102,7 +105,7 @@ impl SuppressionList {
                     };
                     let missing = address.opt_outs.iter().filter(is_missing);
                     let mut address_changes: Vec<_> =
-                        missing.map(|opt_out| restore_opt_out(address, opt_out)).collect();
+                        missing.map(|it| restore_opt_out(address, retain(it.cause, it.scope.clone()), it.at)).collect();
                     if record.is_some() || !address_changes.is_empty() {
                         address_changes.extend(
                             (!shared.contains(&address.key))
@@ -195,11 +198,11 @@ pub(super) fn conceal(mut change: SuppressionChange) -> SuppressionChange {
 }
 
 /// Returns the change that adds a tombstone's opt-out to the list, without a readable address.
-fn restore_opt_out(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> SuppressionChange {
+fn restore_opt_out(address: &HashedAddress, action: SuppressionAction, at: Timestamp) -> SuppressionChange {
     let statement = SuppressionStatement {
         address: UNREADABLE,
-        action: SuppressionAction::Suppress(*cause, scope.clone()),
-        at: Some(*at),
+        action,
+        at: Some(at),
         id: new_statement_id(),
         by: BY_ERASURE.to_owned(),
         detail: String::new(),

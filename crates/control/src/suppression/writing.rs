@@ -156,8 +156,9 @@ impl SuppressionList {
         // the changes carry customer time (`now`), which tests can advance.
         let position = writer.feed_position();
         let wall_now = self.clock.wall_now();
+        let format = self.system.format();
         let applied = self.read(move |records, _| {
-            let (mut writes, effects) = rows::apply(records, changes, now)?;
+            let (mut writes, effects) = rows::apply(records, changes, now, format)?;
             let entries = rows::feed::entries_of(records, &writes, now)?;
             writes.extend(rows::feed::batch_write(position, wall_now, entries));
             Ok((writes, effects))

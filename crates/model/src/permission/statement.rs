@@ -28,7 +28,7 @@ pub enum Preference {
 
 /// How a statement was obtained, which determines whether an opt-in can reverse an opt-out. It is stored in the field
 /// `authority`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum StatementBasis {
     /// Made by the recipient, support or a service at the time of its arrival. Such statements apply in arrival order.
     #[default]

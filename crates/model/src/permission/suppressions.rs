@@ -15,7 +15,7 @@ use crate::event::confirmed_on;
 use crate::profile::{Consent, StatedFact};
 use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
-use crate::suppression::{BY_ERASURE, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
+use crate::suppression::{SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 use crate::text_id::is_spelt_alike;
 
@@ -145,7 +145,7 @@ impl RecipientSuppressions {
                 && self.speaks_for_address(person, consent, kind)
         };
         // In data format 10, an erasure lists a withdrawn consent as an unsubscribe from all marketing.
-        let may_be_withdrawal = entry.by == BY_ERASURE && (self.lacks_authors || entry.scope.is_general());
+        let may_be_withdrawal = entry.is_retained && (self.lacks_authors || entry.scope.is_general());
         has_opted_in
             || (may_be_withdrawal && !person.id.is_visitor() && person.profile.consents.values().any(shows_return))
     }

@@ -1,15 +1,17 @@
 //! Whose own opt-out an entry of the suppression list is. Its author can reverse it without proving the address.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
+use super::{StatementKind, StoredStatement, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
 use crate::permission::StatementBasis;
 use crate::profile::StatedFact;
 use crate::text_id::CustomerId;
 
 /// The customer who has opted out.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OptOutAuthor {
     /// The hash of their id, which outlasts an erasure.
     pub customer: u64,
@@ -27,6 +29,11 @@ impl OptOutAuthor {
     pub fn is(self, customer: &CustomerId) -> bool {
         self == Self::new(customer, self.basis)
     }
+
+    /// Returns whether two statements have the same customer as their author, or both have none.
+    pub(super) fn is_same(one: Option<Self>, other: Option<Self>) -> bool {
+        one.map(|author| author.customer) == other.map(|author| author.customer)
+    }
 }
 
 impl SuppressionEntry {
@@ -43,37 +50,24 @@ impl SuppressionEntry {
 
     /// Returns whether this lifted entry can end an opt-out. One that an author has taken back ends only their own.
     pub fn may_end(&self, opt_out: &Self) -> bool {
-        self.author.is_none() || self.has_author_of(opt_out)
-    }
-
-    /// Returns whether this entry takes the place of one with the same cause and scope.
-    pub(super) fn replaces(&self, existing: &Self, is_newer: bool) -> bool {
-        match (self.is_active, existing.is_active) {
-            (true, false) => is_newer || !existing.may_end(self),
-            (false, _) => is_newer && self.may_end(existing),
-            (true, true) => is_newer,
-        }
-    }
-
-    /// Prepares two active entries with the same scope to become one. Opt-outs of several people have no author.
-    pub(super) fn join_authors(&mut self, other: &mut Self) {
-        if !self.has_author_of(other) {
-            self.author = None;
-            other.author = None;
-        }
-    }
-
-    fn has_author_of(&self, other: &Self) -> bool {
-        self.author.map(|author| author.customer) == other.author.map(|author| author.customer)
+        self.author.is_none() || OptOutAuthor::is_same(self.author, opt_out.author)
     }
 }
 
 impl SuppressionRecord {
     /// Names the author of an active unsubscribe, if that is still `before`.
     pub(super) fn attribute(&mut self, scope: &SuppressionScope, before: Option<OptOutAuthor>, author: OptOutAuthor) {
-        let unsubscribes = self.entries.iter_mut().filter(|entry| entry.cause == SuppressionCause::Unsubscribe);
-        for entry in unsubscribes.filter(|entry| entry.is_active && entry.scope == *scope && entry.author == before) {
-            entry.author = Some(author);
+        let cause = SuppressionCause::Unsubscribe;
+        let Some(entry) = self.entry(cause, scope).filter(|entry| entry.is_active && entry.author == before) else {
+            return;
+        };
+        let is_active = |known: &&StoredStatement| {
+            known.is_about(cause, scope) && known.kind.is_opt_out() && known.at >= entry.first_at()
+        };
+        // Each names the time of its opt-out, so that it does not cover another's older one that arrives later.
+        let times: BTreeSet<_> = self.statements.iter().filter(is_active).map(|known| known.at).collect();
+        for at in times {
+            self.add(StoredStatement::new(at, StatementKind::Attribution(before), scope.clone(), Some(author)));
         }
     }
 }

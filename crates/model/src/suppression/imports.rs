@@ -70,7 +70,7 @@ impl SuppressionRecord {
             self.imports.extract_if(.., |known| known.import == import.0 && !known.is_touched).collect();
         for undone in undone {
             if self.imports.iter().all(|known| known.cause != undone.cause || known.scope != undone.scope) {
-                self.entries.retain(|entry| entry.cause != undone.cause || entry.scope != undone.scope);
+                self.retain(|known| !known.is_about(undone.cause, &undone.scope));
             }
             self.seen.retain(|hash| *hash != undone.statement);
         }

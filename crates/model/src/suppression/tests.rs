@@ -1,6 +1,9 @@
 //! Applies sequences of statements (opt-outs and their reversals) to the suppression record of one phone number, and
 //! checks which messages may still be sent. To *lift* an entry is to deactivate it.
 
+use proptest::prelude::*;
+
+use super::stored::{ENTRIES_MAX, HISTORY_MAX};
 use super::*;
 use crate::permission::{
     ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, StatementBasis, may_contact,
@@ -34,6 +37,11 @@ fn record_after(statements: &[&str]) -> SuppressionRecord {
                 let author = OptOutAuthor::new(&words[3].parse().unwrap(), StatementBasis::Live);
                 let action = if action == "by" { SuppressionAction::OptOut } else { SuppressionAction::TakeBack };
                 action(words.get(4).map_or(SuppressionScope::Marketing, |name| scope(name)), author)
+            }
+            "merged" => {
+                let [alias, primary] =
+                    [3, 4].map(|at| OptOutAuthor::new(&words[at].parse().unwrap(), StatementBasis::Live));
+                SuppressionAction::Attribute(SuppressionScope::Marketing, Some(alias), primary)
             }
             "lift" => SuppressionAction::Lift(SuppressionCause::ALL.to_vec(), None),
             cause => SuppressionAction::Suppress(
@@ -127,7 +135,10 @@ fn an_unproven_subscription_overrides_only_the_customers_own_older_unsubscribe()
 
 #[test]
 fn an_author_takes_back_no_opt_out_of_another_in_any_order() {
-    let table: [(&[&str], &str); 6] = [
+    let table: [(&[&str], &str); 9] = [
+        (&["a 10 by ben", "m - merged ben ada", "b 30 undone-by ada"], "receipt service news offers"),
+        (&["a 10 by ben", "m - merged ben ada", "c 5 by cleo", "b 30 undone-by ada"], "receipt service"),
+        (&["a 10 by ben", "c 20 by cleo", "b 30 undone-by ben", "d 40 undone-by cleo"], "receipt service news offers"),
         (&["a 10 by ben", "b 30 undone-by ben"], "receipt service news offers"),
         (&["a 10 by ben", "b 30 undone-by ben news"], "receipt service news"),
         (&["a 10 by ben", "b 30 undone-by ben", "c 20 by cleo"], "receipt service"),
@@ -155,7 +166,9 @@ fn lifting_what_was_never_suppressed_stores_nothing() {
 
 #[test]
 fn later_statements_do_not_change_what_applied_to_an_earlier_holder() {
-    let table: [(&[&str], bool); 6] = [
+    let table: [(&[&str], bool); 8] = [
+        (&["a 10 STOP", "b 30 START", "c 40 STOP"], true),
+        (&["a 30 STOP", "b 10 STOP"], true),
         (&["a 10 STOP"], true),
         (&["a 30 STOP"], false),
         (&["a 10 STOP", "b 30 STOP"], true),
@@ -169,5 +182,83 @@ fn later_statements_do_not_change_what_applied_to_an_earlier_holder() {
             is_stopped,
             "{statements:?}"
         );
+    }
+}
+
+#[test]
+fn a_long_history_is_shortened_and_keeps_its_entries() {
+    let toggles = (0..=3 * HISTORY_MAX).map(|number| format!("{number} - {}", ["STOP", "START"][number % 2]));
+    let statements: Vec<String> = ["a 10 by ben".to_owned()].into_iter().chain(toggles).collect();
+    let record = record_after(&statements.iter().map(String::as_str).collect::<Vec<_>>());
+    assert!(record.statements.len() <= 2 * record.entries.len() + HISTORY_MAX);
+    assert_eq!(allowed_messages(&record, None), "");
+    let started = joined([record, record_after(&["z 99 subscribe news"])]);
+    assert!(started.entries[1].own_statement([&"ben".parse().unwrap()]).is_some());
+}
+
+#[test]
+fn in_a_tie_between_two_copies_the_opt_out_wins() {
+    for pair in [["a 10 STOP", "b 10 START"], ["a 10 by ben", "b 10 undone-by ben"]] {
+        let [opt_out, lift] = pair.map(|statement| record_after(&[statement]));
+        for copies in [[opt_out.clone(), lift.clone()], [lift, opt_out]] {
+            assert!(!allowed_messages(&joined(copies), None).contains("news"), "{pair:?}");
+        }
+    }
+}
+
+fn joined(copies: impl IntoIterator<Item = SuppressionRecord>) -> SuppressionRecord {
+    copies.into_iter().fold(SuppressionRecord::default(), |mut all, copy| {
+        all.merge(copy);
+        all
+    })
+}
+
+/// The statements of one copy. There are so few times that many are tied.
+fn history() -> impl Strategy<Value = Vec<String>> {
+    const ACTIONS: &[&str] = &[
+        "STOP",
+        "START",
+        "lift",
+        "bounce everything",
+        "unsubscribe marketing",
+        "unsubscribe news",
+        "subscribe marketing",
+        "subscribe news",
+        "by ada",
+        "by ben",
+        "by ben news",
+        "undone-by ada",
+        "undone-by ben",
+        "undone-by ben news",
+        "merged ben ada",
+    ];
+    let statement =
+        (0..1_000, proptest::sample::select(&["10", "20", "101", "-"][..]), proptest::sample::select(ACTIONS));
+    proptest::collection::vec(statement.prop_map(|(id, time, action)| format!("{id} {time} {action}")), 0..6)
+}
+
+fn record_of(history: &[String]) -> SuppressionRecord {
+    record_after(&history.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+proptest! {
+    #[test]
+    fn copies_give_the_same_entries_in_any_order(common in history(), own in [history(), history(), history()]) {
+        let [a, b, c] = own.map(|own| record_of(&[common.clone(), own].concat()));
+        let expected = joined([a.clone(), b.clone(), c.clone()]).entries;
+        prop_assert_eq!(&joined([c.clone(), a.clone(), b.clone(), a.clone()]).entries, &expected);
+        prop_assert_eq!(&joined([b, joined([c, a.clone()])]).entries, &expected);
+        // An older copy adds nothing.
+        prop_assert_eq!(joined([a.clone(), record_of(&common)]).entries, a.entries);
+    }
+
+    #[test]
+    fn the_fewest_statements_stop_the_same_messages(history in history()) {
+        let record = record_of(&history);
+        let mut restated = SuppressionRecord::default();
+        restated.restate(record.entries.clone());
+        prop_assert_eq!(allowed_messages(&restated, Some(15)), allowed_messages(&record, Some(15)));
+        let active = |record: SuppressionRecord| Vec::from_iter(record.entries.into_iter().filter(|it| it.is_active));
+        prop_assert_eq!(active(restated), active(record));
     }
 }

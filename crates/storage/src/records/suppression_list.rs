@@ -9,9 +9,11 @@
 mod broadcast_claims;
 pub mod feed;
 mod record;
+mod record_before_11;
 
 use std::collections::BTreeMap;
 
+use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_model::suppression::{
     CanonicalAddress, ImportId, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope,
@@ -90,7 +92,7 @@ pub enum SuppressionChange {
     MarkErased(ListKey),
     /// A customer is about to get a broadcast at an address that others may have too.
     ClaimBroadcast(ListKey, BroadcastClaim),
-    /// Writes or deletes a raw row. The entries of an address are merged with the existing ones.
+    /// Writes or deletes a raw row. A record is joined with the existing one.
     Row {
         /// The row's key.
         key: Vec<u8>,
@@ -145,6 +147,7 @@ layout_enum!(SuppressionAction {
     3 => OptOut(scope, author),
     4 => Attribute(scope, before, author),
     5 => TakeBack(scope, author),
+    6 => Retain(cause, scope),
 });
 layout_struct!(OptOutAuthor { customer, basis });
 layout_struct!(CanonicalAddress { kind, text });
@@ -262,7 +265,7 @@ pub fn token_owners(
 /// Returns the write of a record that has a readable address but no entries, and so suppresses nothing.
 pub fn address_only_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
     let record = SuppressionRecord { address: Some(address), ..SuppressionRecord::default() };
-    RowWrite { key: key_of(RowKind::Suppression, &[key]), value: Some(record::write(&record)) }
+    RowWrite { key: key_of(RowKind::Suppression, &[key]), value: Some(record::write(&record, DataFormat::OLDEST)) }
 }
 
 /// Returns the write that deletes a token's owner.
@@ -282,13 +285,15 @@ pub fn copied_write(shard: Option<ShardId>) -> RowWrite {
     write(key.into(), &true)
 }
 
-/// Evaluates `changes` in order at time `now`. Returns the resulting writes and the effect of each change.
+/// Evaluates `changes` in order at time `now`. Returns the resulting writes in that format, and the effect of each
+/// change.
 pub fn apply(
     records: &dyn Records,
     changes: Vec<SuppressionChange>,
     now: Timestamp,
+    format: DataFormat,
 ) -> Result<(Vec<RowWrite>, Vec<SuppressionEffect>), ReadRowError> {
-    let mut rows = Overlay { records, written: BTreeMap::new() };
+    let mut rows = Overlay { records, format, written: BTreeMap::new() };
     let effects = changes.into_iter().map(|change| rows.apply_change(change, now)).collect::<Result<_, _>>()?;
     Ok((rows.written.into_iter().map(|(key, value)| RowWrite { key, value }).collect(), effects))
 }
@@ -316,7 +321,7 @@ pub fn decode_effects(bytes: &[u8]) -> Result<Vec<SuppressionEffect>, MalformedD
 /// A view of the stored rows that includes the writes of earlier changes in the same batch.
 struct Overlay<'r> {
     records: &'r dyn Records,
-
+    format: DataFormat,
     written: BTreeMap<Bytes, Option<Bytes>>,
 }
 
@@ -379,10 +384,7 @@ impl Overlay<'_> {
                 if key.starts_with(&key::prefix(RowKind::Suppression)) =>
             {
                 let other = record::read(&key, &value)?;
-                self.update(key.into(), |stored| {
-                    let before = std::mem::replace(stored, other);
-                    stored.merge(before);
-                })?;
+                self.update(key.into(), |stored| stored.merge(other))?;
                 Ok(SuppressionEffect::None)
             }
             SuppressionChange::Row { key, value } => {
@@ -402,7 +404,7 @@ impl Overlay<'_> {
         let mut record = before.clone();
         let result = change(&mut record);
         if record != before {
-            self.written.insert(key, Some(record::write(&record)));
+            self.written.insert(key, Some(record::write(&record, self.format)));
         }
         Ok((result, before.entries.is_empty() && !record.entries.is_empty()))
     }

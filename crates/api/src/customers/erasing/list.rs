@@ -1,7 +1,7 @@
 //! What an erasure needs from the suppression list: the records to conceal, and the opt-outs that must apply if the
 //! person returns, under their own id or another.
 
-use baton_control::suppression::{BY_ERASURE, StatingCustomer};
+use baton_control::suppression::StatingCustomer;
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState, Tombstone};
@@ -80,7 +80,7 @@ impl CustomerService {
         let mut kept = RetainedState::default();
         let is_unsubscribed = |stated: &StatedFact<Subscription>| stated.value == Subscription::Unsubscribed;
         for (channel, listed) in channels.iter().zip(all) {
-            for entry in listed.personal_entries().filter(|entry| entry.by != BY_ERASURE) {
+            for entry in listed.personal_entries().filter(|entry| !entry.is_retained) {
                 if (CustomerRecipient { id, profile }).opted_in_at(&entry.scope, channel.kind) > Some(entry.at) {
                     continue;
                 }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 use super::{ListKey, last_hash, record};
 use crate::records::key::RowKind;
-use crate::records::layout::layout_enum;
+use crate::records::layout::{layout_enum, layout_struct};
 use crate::records::{ReadRowError, feed};
 
 /// One change of the list.
@@ -28,6 +28,7 @@ pub enum SuppressionFeedEntry {
     NationalDigits(ListKey),
 }
 
+layout_struct!(SuppressionEntry { cause, scope, is_active, at, id, by, detail } without { active_since, author, is_retained });
 layout_enum!(SuppressionFeedEntry { 1 => Address { key, at, entries }, 2 => NationalDigits(key) });
 
 /// Returns the feed entries for `writes`, which must not be applied yet. Returns none while the feed is off.
