@@ -4,7 +4,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, ShardId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    CanonicalAddress, ImportId, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionScope,
+    CanonicalAddress, ImportId, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause, SuppressionScope,
     SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
@@ -108,6 +108,23 @@ fn each_kind_of_statement_matches_golden_bytes() {
     let record = rows::record(stored(&directories[1], "suppression-list-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();
     assert_eq!((&record.entries[1].scope, record.entries[1].author, record.is_erased), (&scope, Some(author), true));
     assert_eq!((record.statements.len(), record.entries.iter().any(|entry| entry.is_active)), (5, false));
+}
+
+#[test]
+fn the_record_of_an_id_matches_golden_bytes() {
+    let own =
+        |scope, opt_out| SuppressionChange::Own(ListKey(1), OwnStatement { scope, at: Timestamp::UNIX_EPOCH, opt_out });
+    let scopes = [SuppressionScope::Marketing, SuppressionScope::Purpose("ads".parse().unwrap())];
+    let mut changes = Vec::from(scopes.map(|scope| own(scope, Some(StatementBasis::Live))));
+    changes.push(own(SuppressionScope::Marketing, None));
+    let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let empty = stored(&directories[0], "items-1.txt");
+    let (written, _) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH, DataFormat(11)).unwrap();
+    let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
+    assert_eq!(written, golden("own-opt-outs-5.txt", &written));
+    let record = rows::own_record(stored(&directories[1], "own-opt-outs-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();
+    assert_eq!(Vec::from_iter(record.entries.iter().map(|entry| entry.is_active)), [false, true]);
 }
 
 #[test]

@@ -11,7 +11,7 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 8] = [
+const KNOWN_FAULTS: [KnownFault; 6] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
     // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
@@ -22,10 +22,6 @@ const KNOWN_FAULTS: [KnownFault; 8] = [
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
     // The profile's note outlasts the lift: `join a x; bounce x; address a y; lift x; address a x`.
     KnownFault { name: "lift-misses-profile", is_shown_by: lifts_note_out_of_reach },
-    // Only the address keeps the opt-out: `join a x; backup; address a y; report y; restore-older`.
-    KnownFault { name: "restore-loses-report", is_shown_by: reports_after_backup },
-    // The opt-in no longer yields: `join a x; backup; consent a; withdraw a late 1; restore-supplement`.
-    KnownFault { name: "restore-loses-late-opt-out", is_shown_by: opts_out_late_after_backup },
     // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
 ];
@@ -70,22 +66,6 @@ fn lifts_note_out_of_reach(model: &Model, operation: Operation) -> bool {
     let (Operation::Lift(mailbox) | Operation::Start(mailbox)) = operation else { return false };
     let has_note = model.list(mailbox).entries.iter().any(|it| matches!(it.cause, Cause::Bounce | Cause::Complaint));
     has_note && (model.backup().is_some() || model.has_former_holder(mailbox).is_possible())
-}
-
-/// A restore replays only events. A report is none, and a link makes none if its customer has unsubscribed already.
-fn reports_after_backup(model: &Model, operation: Operation) -> bool {
-    let is_only_reported = match operation {
-        Operation::Report(_) => true,
-        Operation::Click(mailbox) | Operation::LeaveAll(mailbox) => model.sole_reader(mailbox).is_none(),
-        _ => false,
-    };
-    is_only_reported && model.backup().is_some()
-}
-
-fn opts_out_late_after_backup(model: &Model, operation: Operation) -> bool {
-    let Some(sent) = model.event_of(operation) else { return false };
-    let is_opt_out = matches!(sent.event, Event::Withdraw | Event::Unsubscribe | Event::UnsubscribeAll);
-    is_opt_out && sent.before_step.is_some() && model.backup().is_some()
 }
 
 fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {

@@ -1,5 +1,5 @@
-//! The suppression list: the addresses that must not get messages. It is a Raft group of its own, with a replica on
-//! every node, so that neither a catalog upload nor a customer whose decisions fail can delay an opt-out.
+//! The suppression list: the addresses and ids that must not get messages. It is a Raft group of its own, with a replica
+//! on every node, so that neither a catalog upload nor a customer whose decisions fail can delay an opt-out.
 //!
 //! A *statement* adds or lifts an *entry* (a bounce, complaint or opt-out) in the *record* of an address. Any node
 //! writes through the group's leader ([`writing`]). Every node reads its own copy right before each delivery attempt
@@ -13,6 +13,7 @@ mod erasure;
 mod events;
 mod freshness;
 mod group;
+mod ids;
 pub mod imports;
 mod lookups;
 mod migration;
@@ -31,10 +32,11 @@ use baton_consensus::group::GroupHandle;
 use baton_governance::destination;
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
-use baton_model::permission::RecipientSuppressions;
+use baton_model::permission::{CustomerRecipient, RecipientSuppressions};
 use baton_model::profile::Profile;
 use baton_model::suppression::{CanonicalAddress, DestinationAddress, SuppressionRecord, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind};
+use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -84,9 +86,10 @@ pub struct SuppressionList {
 /// The replicas of the shards that this node leads.
 pub type LedReplicas = BTreeMap<ShardId, Arc<dyn ReplicaPort>>;
 
-/// The addresses whose entries can apply to one recipient: the current one, and former ones with the time until which
-/// the recipient had them.
+/// The records that can apply to one recipient: those of their id and their current address, and those of former
+/// addresses with the time until which the recipient had them.
 pub struct RecipientAddresses {
+    id: Option<CustomerId>,
     own: Option<DestinationAddress>,
     former: Vec<(DestinationAddress, Timestamp)>,
     lacks_authors: bool,
@@ -162,13 +165,16 @@ impl ListHasher {
         keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
     }
 
-    /// Reads the records of a recipient's current and former addresses.
+    /// Reads the records of a recipient's id, and of their current and former addresses.
     pub fn listed(
         &self,
         records: &dyn Records,
-        RecipientAddresses { own, former, lacks_authors }: &RecipientAddresses,
+        RecipientAddresses { id, own, former, lacks_authors }: &RecipientAddresses,
     ) -> Result<RecipientSuppressions, ReadRowError> {
         let mut listed = RecipientSuppressions { lacks_authors: *lacks_authors, ..RecipientSuppressions::default() };
+        if let Some(id) = id {
+            listed.of_id = rows::own_record(records, self.customer(id))?;
+        }
         if let Some(own) = own {
             listed.own = self.records(records, own)?;
         }
@@ -178,7 +184,7 @@ impl ListHasher {
         Ok(listed)
     }
 
-    /// Returns the [tags](ListKey::tag) (shortened keys) of all rows that can affect the result of [`Self::listed`].
+    /// Returns the [tags](ListKey::tag) (shortened keys) of the addresses that [`Self::listed`] reads.
     pub fn tags(
         &self,
         records: &dyn Records,
@@ -260,18 +266,23 @@ impl SuppressionList {
         destination::from_address(kind, address, traits, self.default_country.as_deref())
     }
 
-    /// Combines the address `own` with the former addresses that `holder` has had on this type of channel.
+    /// Combines the address `own` with the id of `holder`, and with their former addresses on this type of channel.
     pub fn addresses(
         &self,
         kind: ChannelKind,
         own: Option<DestinationAddress>,
-        holder: Option<&Profile>,
+        holder: Option<CustomerRecipient<'_>>,
     ) -> RecipientAddresses {
-        let mut former = holder.map_or_else(Vec::new, |profile| {
-            destination::from_former_addresses(kind, profile, self.default_country.as_deref())
+        let mut former = holder.map_or_else(Vec::new, |holder| {
+            destination::from_former_addresses(kind, holder.profile, self.default_country.as_deref())
         });
         former.retain(|(former, _)| own.as_ref().is_none_or(|own| own.address != former.address));
-        RecipientAddresses { own, former, lacks_authors: !self.has_authors() }
+        RecipientAddresses {
+            id: holder.map(|holder| holder.id.clone()),
+            own,
+            former,
+            lacks_authors: !self.has_authors(),
+        }
     }
 
     /// Returns whether the cluster's data format lists each customer's opt-outs, with their author.
@@ -279,9 +290,9 @@ impl SuppressionList {
         self.system.format() >= DataFormat::LISTED_OPT_OUTS
     }
 
-    /// Returns a customer's current and former addresses on a channel.
-    pub fn addresses_of(&self, channel: &Channel, profile: &Profile) -> RecipientAddresses {
-        self.addresses(channel.kind, self.destination_of(channel, profile), Some(profile))
+    /// Returns a customer's id, and their current and former addresses on a channel.
+    pub fn addresses_of(&self, channel: &Channel, person: CustomerRecipient<'_>) -> RecipientAddresses {
+        self.addresses(channel.kind, self.destination_of(channel, person.profile), Some(person))
     }
 
     /// Returns a customer's normalised address on a channel.

@@ -1,6 +1,6 @@
-//! Lists the opt-outs that profiles got before data format 11 for their addresses, as later ones are at once. Each
-//! keeps its time, so an attempt that is interrupted can begin again. After an upgrade, or the restore of an older
-//! backup, only transactional messages are sent until every shard has finished.
+//! Lists the opt-outs that profiles got before data format 11 for their ids and addresses, as later ones are at
+//! once. Each keeps its time, so an attempt that is interrupted can begin again. After an upgrade, or the restore of an
+//! older backup, only transactional messages are sent until every shard has finished.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! Decides whether a person may be contacted. Channel selection, the last check before a delivery attempt, recipient
 //! pages, previews and syncs to external lists all use [`may_contact`].
 //!
-//! It reads two stores. The profile has a person's opt-ins and opt-outs ([statements](PreferenceStatement)), and the
-//! [suppression list](crate::suppression) has those of an address. The profile lists its former addresses, so their
-//! opt-outs follow the person without being copied.
+//! The [suppression list](crate::suppression) has the opt-outs of each id and address. The profile has a person's
+//! opt-ins, and caches their own opt-outs ([statements](PreferenceStatement)). It also lists their former addresses, so
+//! that the opt-outs of those follow the person without being copied.
 
 mod email_status;
 mod statement;
@@ -68,6 +68,8 @@ pub fn may_contact(
     checks: &mut Vec<CheckRecord>,
 ) -> Result<(), Reason> {
     let ContactTarget { channel, person, suppressions } = recipient;
+    let completed = person.map(|person| (person.id, suppressions.complete(person.profile)));
+    let person = completed.as_ref().map(|(id, profile)| CustomerRecipient { id, profile });
     if let Some(CustomerRecipient { profile, .. }) = person {
         let mut record_check = |name: &str, code, result: CheckResult| {
             let refusal = result.as_ref().err().map(|detail| Reason::new(code, detail));

@@ -6,6 +6,7 @@
 
 mod author;
 mod imports;
+mod own;
 mod stored;
 
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ use crate::time::to_millis;
 
 pub use self::author::OptOutAuthor;
 pub use self::imports::{ImportId, ImportedEntry};
+pub use self::own::OwnStatement;
 pub use self::stored::{StatementKind, StoredStatement};
 
 /// The types of channel whose addresses can be suppressed.
@@ -253,7 +255,7 @@ pub struct SuppressionEntry {
     pub detail: String,
 }
 
-/// The suppression list's data about one address.
+/// The suppression list's data about one address, or about [one customer id](OwnStatement).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SuppressionRecord {
     /// The readable address. The record is found by a keyed hash, so it also works without this.

@@ -104,6 +104,32 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = format!("backup {} -o json", directory.path().display());
+    let mut shop = RecipientFixture::start("").await;
+    for id in ["ada", "ada-app", "ben"] {
+        let context = json!({"device": {"token": format!("{id}-phone"), "type": "ios"}}).to_string();
+        shop.ingest([baton_wire::pb::v1::Event { context_json: context, ..consent(id, "granted") }]).await;
+    }
+    let older: Value = shop.operator.run(&backup).await.parse().unwrap();
+    shop.operator.run("customer merge ada-app ada --reason twice").await;
+    shop.until_merged("ada-app", "ada").await;
+    let offer = shop.trigger("ada", "offer-push").await.remove(0);
+    shop.operator.run(&format!("message report ada {} unsubscribed", offer.id)).await;
+    shop.operator.run(&backup).await;
+
+    shop.replace(3).await;
+    shop.operator.run(&format!("restore {}", older["place"].as_str().unwrap())).await;
+    for (id, offers) in [("ada", 0), ("ada-app", 0), ("ben", 1)] {
+        assert_eq!(shop.trigger(id, "offer-push").await.len(), offers, "{id}");
+    }
+    assert_eq!(shop.trigger("ada", "receipt-push").await.len(), 1);
+    shop.ingest([subscription("ada", "offers", "subscribed")]).await;
+    assert_eq!(shop.trigger("ada", "offer-push").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_backup_gets_the_opt_outs_and_erasures_of_a_newer_archive() {
     let archive = tempfile::tempdir().unwrap();
     let elsewhere = tempfile::tempdir().unwrap();

@@ -148,8 +148,12 @@ impl ContactService {
         });
         let channel_of =
             |update: &ContactUpdate| if update.contact.canonical.kind == email.kind { &email } else { &sms };
-        let addresses =
-            updates.iter().map(|update| self.0.list.addresses_of(channel_of(update), &update.profile)).collect();
+        let addresses = |update: &ContactUpdate| {
+            self.0
+                .list
+                .addresses_of(channel_of(update), CustomerRecipient { id: &update.customer, profile: &update.profile })
+        };
+        let addresses = updates.iter().map(addresses).collect();
         let listed = self.0.list.listed(addresses).await.map_err(ClusterError::from)?;
         let mut events = Vec::new();
         for (mut update, listed) in updates.into_iter().zip(listed) {

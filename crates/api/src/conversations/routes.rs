@@ -68,16 +68,13 @@ impl ConversationService {
             });
             let profile = other.as_ref().unwrap_or(&customer.profile);
             let Some(address) = channel.address(profile) else { continue };
-            let addresses = list.addresses_of(channel, profile);
+            let person = CustomerRecipient { id: &customer.id, profile };
+            let addresses = list.addresses_of(channel, person);
             let listed = list
                 .read(move |records, hasher| hasher.listed(records, &addresses))
                 .await
                 .map_err(ClusterError::from)?;
-            let recipient = ContactTarget {
-                channel,
-                person: Some(CustomerRecipient { id: &customer.id, profile }),
-                suppressions: &listed,
-            };
+            let recipient = ContactTarget { channel, person: Some(person), suppressions: &listed };
             let has_window = channel.kind == ChannelKind::Whatsapp;
             let window_end = conversation
                 .whatsapp

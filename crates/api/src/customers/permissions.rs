@@ -27,8 +27,7 @@ impl CustomerService {
         for (index, person) in people.iter().enumerate() {
             pairs.extend(reported_channels(person.profile, taxonomy).into_iter().map(|channel| (index, channel)));
         }
-        let addresses =
-            pairs.iter().map(|(index, channel)| self.list.addresses_of(channel, people[*index].profile)).collect();
+        let addresses = pairs.iter().map(|(index, channel)| self.list.addresses_of(channel, people[*index])).collect();
         let listed = self.list.listed(addresses).await?;
         let mut all = vec![Vec::new(); people.len()];
         for ((index, channel), suppressions) in pairs.iter().zip(&listed) {
@@ -44,7 +43,7 @@ impl CustomerService {
         people: &[CustomerRecipient<'_>],
     ) -> Result<Vec<EmailStatus>, ClusterError> {
         let email = Channel::placeholder(ChannelKind::Email);
-        let addresses = people.iter().map(|person| self.list.addresses_of(&email, person.profile)).collect();
+        let addresses = people.iter().map(|person| self.list.addresses_of(&email, *person)).collect();
         let listed = self.list.listed(addresses).await?;
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;

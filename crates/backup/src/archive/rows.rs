@@ -44,8 +44,9 @@ impl LogPiece {
 
 /// Reduces the pieces of a backup's documents to the rows of the suppression list, as a supplement has them.
 pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
-    let range = backed_up_rows();
-    to_pieces(from_pieces(pieces).try_filter(move |row| std::future::ready(range.contains(&row.key))).boxed_local())
+    let ranges = backed_up_rows();
+    let is_listed = move |row: &RowWrite| std::future::ready(ranges.iter().any(|range| range.contains(&row.key)));
+    to_pieces(from_pieces(pieces).try_filter(is_listed).boxed_local())
 }
 
 /// Passes each row in the pieces of a backup's shard to `visit`.

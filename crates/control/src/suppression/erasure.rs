@@ -10,7 +10,7 @@ use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedSta
 use baton_model::ids::{Slot, WorkspaceId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, SuppressionAction, SuppressionEntry,
+    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionEntry,
     SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
@@ -33,10 +33,7 @@ const UNREADABLE: CanonicalAddress = CanonicalAddress { kind: ChannelKind::Email
 impl ListHasher {
     /// The id of a customer's tombstone.
     pub fn erasure_id(&self, customer: &CustomerId) -> ErasureId {
-        ErasureId {
-            slot: Slot::for_customer(WorkspaceId(0), customer),
-            hash: self.hash(&["customer", customer.as_str()]).0,
-        }
+        ErasureId { slot: Slot::for_customer(WorkspaceId(0), customer), hash: self.customer(customer).0 }
     }
 
     /// The name of the list that the pending sign-ups of a mailbox are on, by which an erasure finds them.
@@ -128,7 +125,7 @@ impl SuppressionList {
         Ok(())
     }
 
-    /// Lists what an erased customer's events have `stated` as their own opt-outs, for their last addresses.
+    /// Lists what an erased customer's events have `stated` as their own opt-outs, for that id and its last addresses.
     pub async fn list_opt_outs_of_erased(
         &self,
         customer: &CustomerId,
@@ -138,7 +135,10 @@ impl SuppressionList {
         let author = OptOutAuthor::new(customer, StatementBasis::Live);
         let mut changes = Vec::new();
         for stated in stated.statements("") {
-            let action = SuppressionAction::OptOut(SuppressionScope::of_preference(&stated.value), author);
+            let scope = SuppressionScope::of_preference(&stated.value);
+            let own = OwnStatement { scope: scope.clone(), at: stated.at, opt_out: Some(author.basis) };
+            changes.push(SuppressionChange::Own(ListKey(tombstone.id.hash), own));
+            let action = SuppressionAction::OptOut(scope, author);
             let current = tombstone.addresses.iter().filter(|address| address.is_current);
             changes.extend(current.map(|address| state(address, statement(&UNREADABLE, action.clone(), &stated))));
         }

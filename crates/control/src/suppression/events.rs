@@ -1,5 +1,5 @@
-//! Updates the suppression list from events: an opt-out is listed for the customer's addresses, an opt-in lifts an
-//! older opt-out, and a push token moves to the customer who registers it.
+//! Updates the suppression list from events: an opt-out is listed for the customer's ids and addresses, an opt-in lifts
+//! an older opt-out, and a push token moves to the customer who registers it.
 //!
 //! The list is updated after the event is applied and before it is acknowledged. If the update fails, the sender
 //! retries. The customer then ignores the event as a duplicate, but the update is attempted again.
@@ -14,7 +14,8 @@ use baton_model::identity::is_from_visitor;
 use baton_model::permission::{ContactIntent, ContactTarget, PreferenceStatement, RecipientSuppressions, may_contact};
 use baton_model::profile::StatedFact;
 use baton_model::suppression::{
-    OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope, SuppressionStatement,
+    OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope,
+    SuppressionStatement,
 };
 use baton_model::taxonomy::{Channel, Taxonomy};
 use baton_model::text_id::CustomerId;
@@ -262,6 +263,9 @@ impl SuppressionList {
         }
         self.claim_tokens(claims).await?;
         self.list_opt_outs(opted_out.into_values().collect()).await?;
+        let opted_in: BTreeMap<_, _> = opt_ins.iter().map(|it| (it.customer.recipient().id, &it.customer)).collect();
+        let opted_in = opted_in.into_values().cloned().collect();
+        self.list_under_ids(opted_in, SuppressionRecord::unlisted_reversals).await?;
         self.resubscribe(&opt_ins, results).await
     }
 
@@ -273,7 +277,7 @@ impl SuppressionList {
             let usable = channels.iter().filter(|channel| channel.address(&opt_in.customer.profile).is_some());
             pairs.extend(usable.map(|channel| (opt_in, channel)));
         }
-        let addresses = pairs.iter().map(|(opt_in, channel)| self.addresses_of(channel, &opt_in.customer.profile));
+        let addresses = pairs.iter().map(|(opt_in, channel)| self.addresses_of(channel, opt_in.customer.recipient()));
         let all = self.listed(addresses.collect()).await?;
         let mut lifts = Vec::new();
         for ((opt_in, channel), mut listed) in pairs.into_iter().zip(all) {

@@ -1,4 +1,5 @@
-//! Lists a customer's unsubscribes and withdrawn consents for their addresses, where they apply to every id.
+//! Lists a customer's unsubscribes and withdrawn consents [under their ids](super::ids), and for their addresses, where
+//! they apply to every id.
 //!
 //! The entries derive from the profile, and keep the time of each statement. Events, steps, merges, new addresses and
 //! erasures therefore all use the same comparison, and repeating it changes nothing.
@@ -8,11 +9,12 @@ use std::collections::BTreeMap;
 use baton_governance::destination;
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    CanonicalAddress, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionStatement,
+    CanonicalAddress, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionStatement,
 };
 use baton_model::taxonomy::Channel;
 use baton_model::text_id::CustomerId;
 use baton_storage::records::suppression_list as rows;
+use futures::future::try_join;
 use jiff::Timestamp;
 
 use super::stating_customer::{AddressRecord, SHARED_KINDS};
@@ -29,23 +31,27 @@ impl SuppressionList {
         }
     }
 
-    /// Lists the customers' opt-outs for their addresses.
+    /// Lists the customers' opt-outs for their ids and addresses.
     pub async fn list_opt_outs(&self, customers: Vec<StatingCustomer>) -> Result<(), SuppressionError> {
+        let for_ids = self.list_under_ids(customers.clone(), SuppressionRecord::unlisted_opt_outs);
         let (strangers, known) = customers.into_iter().partition(|customer| customer.is_known_by_id_only);
-        self.write_statements(self.compare(known, StatingCustomer::missing).await?).await?;
+        let for_addresses = async { self.write_statements(self.compare(known, StatingCustomer::missing).await?).await };
+        try_join(for_ids, for_addresses).await?;
         self.write_for_strangers(self.compare(strangers, StatingCustomer::missing).await?).await
     }
 
     /// Like [`Self::list_opt_outs`] for a customer who is being erased, so that no address becomes readable.
     pub async fn list_concealed_opt_outs(&self, customer: StatingCustomer) -> Result<(), SuppressionError> {
+        self.list_under_ids(vec![customer.clone()], SuppressionRecord::unlisted_opt_outs).await?;
         self.write_concealed_statements(self.compare(vec![customer], StatingCustomer::missing).await?).await
     }
 
-    /// Brings the records of a customer's addresses up to date after a step, a merge or a change of address.
+    /// Brings the records of a customer's ids and addresses up to date after a step, a merge or a change of address.
     pub async fn follow_profile(&self, mut customer: StatingCustomer) -> Result<(), SuppressionError> {
         self.write_concealed_statements(self.compare(vec![customer.clone()], StatingCustomer::inherited).await?)
             .await?;
         self.list_opt_outs(vec![customer.clone()]).await?;
+        self.list_under_ids(vec![customer.clone()], SuppressionRecord::unlisted_reversals).await?;
         // An opt-in says nothing about the addresses that the customer no longer has.
         customer.former_addresses.clear();
         customer.opted_out_at = None;

@@ -128,12 +128,11 @@ impl SuppressionList {
         taxonomy: &Taxonomy,
         freshness: ListFreshness,
     ) -> Result<Result<(), Reason>, SuppressionError> {
-        if destination.is_none() {
+        let person = profile.as_deref().map(|profile| CustomerRecipient { id: customer, profile });
+        if destination.is_none() && (person.is_none() || !contact.is_optional()) {
             return Ok(Ok(()));
         }
-        let addresses = self.addresses(channel.kind, destination.clone(), profile.as_deref());
-        let listed = self.look_up_listed(addresses, freshness).await?;
-        let person = profile.as_deref().map(|profile| CustomerRecipient { id: customer, profile });
+        let listed = self.look_up_listed(self.addresses(channel.kind, destination.clone(), person), freshness).await?;
         let recipient = ContactTarget { channel, person, suppressions: &listed };
         let permission = may_contact(contact, recipient, taxonomy, &mut Vec::new());
         Ok(permission.map_err(|reason| reason.in_format(self.system.format())))

@@ -144,6 +144,11 @@ impl StatingCustomer {
         listed.unsubscribes().filter(is_own).map(|entry| self.attribution(listed, entry)).collect()
     }
 
+    /// Returns the id, and the aliases that are not anonymous. A person can have a thousand anonymous ones.
+    pub(super) fn known_ids(&self) -> impl Iterator<Item = &CustomerId> {
+        self.ids().filter(|id| **id == self.id || !id.is_visitor())
+    }
+
     fn ids(&self) -> impl Iterator<Item = &CustomerId> {
         std::iter::once(&self.id).chain(&self.aliases)
     }

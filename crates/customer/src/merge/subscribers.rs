@@ -12,6 +12,7 @@ use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{IdentityStatus, MergeMode, is_from_visitor};
 use baton_model::inbox::DISMISSED;
+use baton_model::permission::StatementBasis;
 use baton_model::profile::Profile;
 use baton_model::suppression::LIFTED;
 use baton_model::survey::SURVEY_ANSWERED;
@@ -122,7 +123,9 @@ pub(crate) fn request(turn: &Turn<'_>) -> Option<CrossCustomerRequest> {
     let country = turn.environment.settings.default_country.as_deref();
     let phone = destination::from_profile(&Channel::placeholder(ChannelKind::Sms), profile, country);
     let phone = phone.map(|destination| destination.address.text);
-    (!emails.is_empty() || phone.is_some()).then(|| CrossCustomerRequest {
+    let is_listed_by_id = turn.supports(DataFormat::LISTED_OPT_OUTS)
+        && profile.statements().any(|stated| stated.authority != StatementBasis::Unticked);
+    (!emails.is_empty() || phone.is_some() || is_listed_by_id).then(|| CrossCustomerRequest {
         customer: turn.id.clone(),
         other: turn.id.clone(),
         task: CrossCustomerTask::LinkSubscribers { emails, phone, number: turn.input, at: turn.at },

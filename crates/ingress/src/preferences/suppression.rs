@@ -7,7 +7,7 @@ use baton_api::internal_client::{AddressOwner, CustomerContactState};
 use baton_control::suppression::{BY_PAGE, new_statement_id};
 use baton_delivery::links::UnsubscribeTarget;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::suppression::{
     CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope, SuppressionStatement,
@@ -71,18 +71,12 @@ impl CustomerPreferences {
             ..Profile::default()
         };
         let channel = Channel::placeholder(address.as_ref().map_or(ChannelKind::Email, |address| address.kind));
-        let mut listed = RecipientSuppressions::default();
-        if let Some(address) = address {
-            self.list.catch_up().await.map_err(unavailable)?;
-            let own = self.list.destination(address.kind, &address.text, &Fields::new());
-            listed = self
-                .list
-                .listed(vec![self.list.addresses(address.kind, own, Some(&profile))])
-                .await
-                .map_err(unavailable)?
-                .remove(0);
-        }
-        for record in &mut listed.own {
+        let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&target.customer), profile: &profile };
+        let own = address.and_then(|address| self.list.destination(address.kind, &address.text, &Fields::new()));
+        self.list.catch_up().await.map_err(unavailable)?;
+        let addresses = vec![self.list.addresses(channel.kind, own, Some(person))];
+        let mut listed = self.list.listed(addresses).await.map_err(unavailable)?.remove(0);
+        for record in listed.own.iter_mut().chain(&mut listed.of_id) {
             let is_on_channel = |scope: &SuppressionScope| {
                 matches!(
                     scope,
@@ -91,7 +85,6 @@ impl CustomerPreferences {
             };
             record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe && !is_on_channel(&entry.scope));
         }
-        let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&target.customer), profile: &profile };
         let recipient = ContactTarget { channel: &channel, person: Some(person), suppressions: &listed };
         for topic in taxonomy.topics.keys().chain([&target.topic]) {
             if let Err(reason) =

@@ -94,15 +94,16 @@ impl SyncRunner {
             let screened = self.store.read(move |records, hasher| {
                 for (index, id, profile) in &moved {
                     let member = &mut found.members[*index];
+                    let person = CustomerRecipient { id, profile };
                     let keys = keys_of(member);
                     let fields: BTreeSet<_> =
                         keys.iter().map(|key| sync.target.field_of(key)).chain(["email"]).collect();
                     let addresses: Vec<_> = fields
                         .into_iter()
                         .filter_map(address_kind)
-                        .map(|kind| store.addresses_of(&Channel::placeholder(kind), profile))
+                        .map(|kind| store.addresses_of(&Channel::placeholder(kind), person))
                         .collect();
-                    screen(records, hasher, &sync, member, Some(CustomerRecipient { id, profile }), &addresses)?;
+                    screen(records, hasher, &sync, member, Some(person), &addresses)?;
                 }
                 Ok(found)
             });

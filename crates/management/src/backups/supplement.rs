@@ -48,7 +48,7 @@ impl BackupService {
             self.list.catch_up().await?;
             pieces(
                 self.list
-                    .read(|records, _| Ok(SnapshotData::from_ranges(records, [backed_up_rows()]).into_chunks()))
+                    .read(|records, _| Ok(SnapshotData::from_ranges(records, backed_up_rows()).into_chunks()))
                     .await?,
             )
         };

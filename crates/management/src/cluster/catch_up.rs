@@ -219,16 +219,12 @@ fn is_suppressed(
     let taxonomy = &environment.library.current().taxonomy;
     let channel = taxonomy.channels.get(&permitted.channel)?;
     let destination = list.destination(channel.kind, &permitted.address, &permitted.country_traits)?;
-    let profile = permitted.profile.as_deref();
-    let addresses = list.addresses(channel.kind, Some(destination), profile);
+    let person = permitted.profile.as_deref().map(|profile| CustomerRecipient { id, profile });
+    let addresses = list.addresses(channel.kind, Some(destination), person);
     let hasher = list.hasher().ok()?;
     let listed = list.group()?.read_blocking(|records| hasher.listed(records, &addresses)).ok()?.ok()?;
     let contact = permitted.contact();
-    let recipient = ContactTarget {
-        channel,
-        person: profile.map(|profile| CustomerRecipient { id, profile }),
-        suppressions: &listed,
-    };
+    let recipient = ContactTarget { channel, person, suppressions: &listed };
     Some(may_contact(&contact, recipient, taxonomy, &mut Vec::new()).is_err())
 }
 

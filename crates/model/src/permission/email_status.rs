@@ -130,6 +130,7 @@ fn refusals(
         let topic = id.strip_suffix("/email").unwrap_or(id);
         topic == ALL_TOPICS || taxonomy.topics.contains_key(topic)
     };
+    let profile = suppressions.complete(profile);
     let stated = profile.statements().filter(|statement| match &statement.value {
         Preference::Consent(purpose, consent) => *consent == Consent::Denied && taxonomy.purposes.contains_key(purpose),
         Preference::Subscription(topic, state) => {

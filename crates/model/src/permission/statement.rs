@@ -177,6 +177,18 @@ impl Profile {
         consents.chain(subscriptions)
     }
 
+    /// Returns the statement about the purpose or topic of a preference.
+    pub fn statement_about(&self, preference: &Preference) -> Option<PreferenceStatement> {
+        match preference {
+            Preference::Consent(id, _) => {
+                self.consents.get(id).map(|it| it.with_value(Preference::Consent(id.clone(), it.value)))
+            }
+            Preference::Subscription(id, _) => {
+                self.subscriptions.get(id).map(|it| it.with_value(Preference::Subscription(id.clone(), it.value)))
+            }
+        }
+    }
+
     /// Returns the id and the time of each denied purpose, and of each topic that the customer has left.
     pub fn opt_outs(&self) -> impl Iterator<Item = (&str, jiff::Timestamp)> {
         let denied = self.consents.iter().filter(|(_, stated)| stated.value == Consent::Denied);

@@ -7,12 +7,14 @@
 //!
 //! A customer's newer opt-in reverses their own unsubscribe. Any other one needs the proven holder of the address.
 
+use std::borrow::Cow;
+
 use jiff::Timestamp;
 
 use super::{ContactIntent, CustomerRecipient};
 use crate::confirmation::covers_channel;
 use crate::event::confirmed_on;
-use crate::profile::{Consent, StatedFact};
+use crate::profile::{Consent, Profile, StatedFact};
 use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
 use crate::suppression::{SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
@@ -26,6 +28,8 @@ pub struct RecipientSuppressions {
     pub own: Vec<SuppressionRecord>,
     /// The records of the person's former addresses, [as of](SuppressionRecord::as_of) when they gave each up.
     pub former: Vec<SuppressionRecord>,
+    /// The record of the customer's id, which applies on every type of channel.
+    pub of_id: Option<SuppressionRecord>,
     /// The list has not been read yet, but will be before the delivery attempt. Until then, an opt-out that it may have
     /// lifted does not block the message.
     pub is_unread: bool,
@@ -36,7 +40,13 @@ pub struct RecipientSuppressions {
 impl RecipientSuppressions {
     /// The placeholder within a customer's decision, which must be replayable and so cannot read the list. If the list
     /// refuses the message, that is recorded later as the outcome of the delivery attempt.
-    pub const UNREAD: Self = Self { own: Vec::new(), former: Vec::new(), is_unread: true, lacks_authors: false };
+    pub const UNREAD: Self =
+        Self { own: Vec::new(), former: Vec::new(), of_id: None, is_unread: true, lacks_authors: false };
+
+    /// Returns the customer's profile with the opt-outs that only the list has.
+    pub fn complete<'p>(&self, profile: &'p Profile) -> Cow<'p, Profile> {
+        self.of_id.as_ref().map_or(Cow::Borrowed(profile), |record| record.complete(profile))
+    }
 
     /// Returns whether the address's opt-out from all topics can have been lifted since an instant.
     pub(super) fn may_be_lifted_since(&self, at: Timestamp) -> bool {

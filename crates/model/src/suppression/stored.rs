@@ -164,7 +164,12 @@ impl SuppressionRecord {
 
 impl StoredStatement {
     /// Creates a statement about an unsubscribe that has no text.
-    pub fn new(at: Timestamp, kind: StatementKind, scope: SuppressionScope, author: Option<OptOutAuthor>) -> Self {
+    pub(super) fn new(
+        at: Timestamp,
+        kind: StatementKind,
+        scope: SuppressionScope,
+        author: Option<OptOutAuthor>,
+    ) -> Self {
         let [id, by, detail] = Default::default();
         Self { at, delay: 0, kind, cause: SuppressionCause::Unsubscribe, scope, author, id, by, detail }
     }

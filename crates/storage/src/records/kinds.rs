@@ -127,6 +127,8 @@ kinds! {
     TokenOwner = 0x52,
     /// A shard whose customers' bounces and tokens were copied, in the suppression list.
     CopiedShard = 0x53,
+    /// The opt-outs of a customer id, in the suppression list.
+    OwnOptOuts = 0x54,
     /// The restore of the cluster, in the system group.
     Restoration = 0x58,
     /// The schedule and progress of scrubs, in the system group.
@@ -412,7 +414,7 @@ impl RowKind {
                 ExportHandling::Included,
                 ErasureHandling::Concealed,
             ),
-            Self::NationalNumber | Self::KeyHolderTag | Self::BroadcastClaims => {
+            Self::NationalNumber | Self::OwnOptOuts | Self::KeyHolderTag | Self::BroadcastClaims => {
                 personal(BackupInclusion::List, MergeHandling::Kept, ExportHandling::Redundant, ErasureHandling::Hashed)
             }
             Self::TokenOwner => {
@@ -530,6 +532,7 @@ impl RowKind {
             | Self::NationalNumber
             | Self::TokenOwner
             | Self::CopiedShard
+            | Self::OwnOptOuts
             | Self::Restoration
             | Self::Scrubs
             | Self::MergeSettings

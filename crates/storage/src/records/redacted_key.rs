@@ -91,6 +91,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::NationalNumber
         | RowKind::TokenOwner
         | RowKind::CopiedShard
+        | RowKind::OwnOptOuts
         | RowKind::Restoration
         | RowKind::Scrubs
         | RowKind::MergeSettings

@@ -2,9 +2,10 @@
 //! defines its rows, the changes that nodes send to the leader of its Raft group, and that group's record in the system
 //! group (the Raft group for cluster-wide state).
 //!
-//! Keys: kinds 0x50 to 0x53, with 16-byte keyed hashes in place of addresses and tokens. Values: layout version 1, or
-//! up to 5 for an address. The row of an address is never removed, because an older opt-out may arrive late. The row of
-//! a token is removed when its provider reports it as invalid, or when it is old and its owner no longer has it.
+//! Keys: kinds 0x50 to 0x54, with 16-byte keyed hashes in place of addresses, tokens and customer ids. Values: layout
+//! version 1, or up to 5 for the record of an address or an id. A record is never removed, because an older opt-out may
+//! arrive late. The row of a token is removed when its provider reports it as invalid, or when it is old and its owner
+//! no longer has it.
 
 mod broadcast_claims;
 pub mod feed;
@@ -16,8 +17,8 @@ use std::collections::BTreeMap;
 use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_model::suppression::{
-    CanonicalAddress, ImportId, OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope,
-    SuppressionStatement,
+    CanonicalAddress, ImportId, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause, SuppressionRecord,
+    SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -33,7 +34,7 @@ use super::kinds::BackupInclusion;
 use super::layout::{Layout, MalformedDataError, decode_row, encode_row, layout_enum, layout_newtypes, layout_struct};
 use super::{NodeRecord, ReadRowError};
 
-/// The keyed hash of an address or a token.
+/// The keyed hash of an address, a token or a customer id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ListKey(pub u128);
 
@@ -82,6 +83,8 @@ pub enum SuppressionChange {
     },
     /// Removes the entries of an address that only the import with this id supports.
     UndoImport(ListKey, u64),
+    /// The customer with this id has opted out, or has reversed that.
+    Own(ListKey, OwnStatement),
     /// A customer registered a token.
     Claim(ListKey, TokenOwner),
     /// The owner of a token no longer has it. Its row is removed, unless there was another claim meanwhile.
@@ -127,6 +130,7 @@ layout_enum!(SuppressionChange {
     7 => UndoImport(key, import),
     8 => MarkErased(key),
     9 => ClaimBroadcast(key, claim),
+    10 => Own(key, statement),
 });
 layout_enum!(SuppressionEffect { 1 => None, 2 => Toggled, 3 => TokenLost(customer, at), 4 => BroadcastTaken });
 layout_enum!(ChannelKind {
@@ -150,6 +154,7 @@ layout_enum!(SuppressionAction {
     6 => Retain(cause, scope),
 });
 layout_struct!(OptOutAuthor { customer, basis });
+layout_struct!(OwnStatement { scope, at, opt_out });
 layout_struct!(CanonicalAddress { kind, text });
 layout_struct!(SuppressionStatement { address, action, at, id, by, detail });
 
@@ -186,16 +191,17 @@ pub fn unlisted_opt_outs_write(has_any: bool) -> RowWrite {
     write(key::prefix(RowKind::UnlistedOptOuts).into(), &has_any)
 }
 
-/// Returns the key range of the list that a backup contains. Among the markers from [`copied_write`], it includes only
+/// Returns the key ranges of the list that a backup contains. Among the markers from [`copied_write`], it includes only
 /// the one for all shards.
-pub fn backed_up_rows() -> KeyRange {
-    KeyRange::between(key::prefix(RowKind::Suppression), copied_write(Some(ShardId(0))).key)
+pub fn backed_up_rows() -> [KeyRange; 2] {
+    let of_addresses = KeyRange::between(key::prefix(RowKind::Suppression), copied_write(Some(ShardId(0))).key);
+    [of_addresses, KeyRange::prefix(key::prefix(RowKind::OwnOptOuts))]
 }
 
 /// Returns [`backed_up_rows`] and the other backed-up key ranges of the list's Raft group.
 pub fn backed_up_group_rows() -> Vec<KeyRange> {
     let others = RowKind::backed_up_in(BackupInclusion::List).skip_while(|kind| *kind != RowKind::SyncedList);
-    std::iter::once(backed_up_rows()).chain(others.map(|kind| KeyRange::prefix(key::prefix(kind)))).collect()
+    backed_up_rows().into_iter().chain(others.map(|kind| KeyRange::prefix(key::prefix(kind)))).collect()
 }
 
 /// Reads the record of an address.
@@ -204,7 +210,13 @@ pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<Suppress
     records.get(&key)?.map(|value| record::read(&key, &value)).transpose()
 }
 
-/// Reads the records after `after`, in key order.
+/// Reads the record of a customer id.
+pub fn own_record(records: &dyn Records, id: ListKey) -> Result<Option<SuppressionRecord>, ReadRowError> {
+    let key = key_of(RowKind::OwnOptOuts, &[id]);
+    records.get(&key)?.map(|value| record::read(&key, &value)).transpose()
+}
+
+/// Reads the records of addresses after `after`, in key order.
 pub fn records(
     records: &dyn Records,
     after: Option<ListKey>,
@@ -223,7 +235,7 @@ pub fn record_deletion(address: ListKey) -> RowWrite {
 }
 
 /// Returns the writes that delete what is left of an earlier secret once the records have their new keys: all other
-/// [`backed_up_rows`], except for the national numbers of those records.
+/// rows about addresses and tokens, except for the national numbers of those records.
 pub fn deletions_after_rekeying(records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError> {
     let national_numbers = key::prefix(RowKind::NationalNumber);
     let mut deletions = Vec::new();
@@ -353,6 +365,10 @@ impl Overlay<'_> {
             SuppressionChange::UndoImport(key, import) => {
                 self.update_address(key, None, |record| record.undo_import(ImportId(import)))
             }
+            SuppressionChange::Own(id, statement) => {
+                self.update(key_of(RowKind::OwnOptOuts, &[id]), |record| record.apply_own(statement))?;
+                Ok(SuppressionEffect::None)
+            }
             SuppressionChange::Claim(token, claim) => {
                 let key = key_of(RowKind::TokenOwner, &[token]);
                 let (owner, other) = match self.get::<TokenOwner>(&key)? {
@@ -381,7 +397,7 @@ impl Overlay<'_> {
                 Ok(SuppressionEffect::None)
             }
             SuppressionChange::Row { key, value: Some(value) }
-                if key.starts_with(&key::prefix(RowKind::Suppression)) =>
+                if matches!(RowKind::from_key(&key), Some(RowKind::Suppression | RowKind::OwnOptOuts)) =>
             {
                 let other = record::read(&key, &value)?;
                 self.update(key.into(), |stored| stored.merge(other))?;
@@ -394,7 +410,7 @@ impl Overlay<'_> {
         }
     }
 
-    /// Changes the record of an address. Returns the result of `change`, and whether the record got its first entries.
+    /// Changes a record. Returns the result of `change`, and whether the record got its first entries.
     fn update<T>(
         &mut self,
         key: Bytes,

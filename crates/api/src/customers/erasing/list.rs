@@ -75,13 +75,14 @@ impl CustomerService {
         profile: &Profile,
     ) -> Result<RetainedState, ClusterError> {
         let channels = self.address_channels();
-        let addresses = channels.iter().map(|channel| self.list.addresses_of(channel, profile)).collect();
+        let person = CustomerRecipient { id, profile };
+        let addresses = channels.iter().map(|channel| self.list.addresses_of(channel, person)).collect();
         let all = self.list.listed(addresses).await?;
         let mut kept = RetainedState::default();
         let is_unsubscribed = |stated: &StatedFact<Subscription>| stated.value == Subscription::Unsubscribed;
         for (channel, listed) in channels.iter().zip(all) {
             for entry in listed.personal_entries().filter(|entry| !entry.is_retained) {
-                if (CustomerRecipient { id, profile }).opted_in_at(&entry.scope, channel.kind) > Some(entry.at) {
+                if person.opted_in_at(&entry.scope, channel.kind) > Some(entry.at) {
                     continue;
                 }
                 let newest = match &entry.scope {
@@ -157,7 +158,7 @@ impl CustomerService {
         person: CustomerRecipient<'_>,
         channel: &Channel,
     ) -> Result<Vec<SuppressionScope>, ClusterError> {
-        let mut listed = self.list.listed(vec![self.list.addresses_of(channel, person.profile)]).await?.remove(0);
+        let mut listed = self.list.listed(vec![self.list.addresses_of(channel, person)]).await?.remove(0);
         listed.own.clear();
         let scope_in_effect = |entry: &SuppressionEntry| {
             let scope = if entry.scope.is_general() { SuppressionScope::Marketing } else { entry.scope.clone() };

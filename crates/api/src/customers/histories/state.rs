@@ -109,14 +109,11 @@ impl StateReader<'_> {
             if address.is_none() && channel.kind != ChannelKind::Email {
                 continue;
             }
-            let addresses = self.list.addresses_of(channel, profile);
+            let person = CustomerRecipient { id: customer.id(), profile };
+            let addresses = self.list.addresses_of(channel, person);
             tags.extend(self.hasher.tags(self.list_records, &addresses)?);
             let listed = self.hasher.listed(self.list_records, &addresses)?;
-            let recipient = ContactTarget {
-                channel,
-                person: Some(CustomerRecipient { id: customer.id(), profile }),
-                suppressions: &listed,
-            };
+            let recipient = ContactTarget { channel, person: Some(person), suppressions: &listed };
             let permitted = permission(recipient, self.taxonomy);
             let marketing = ContactIntent { category: Category::Marketing, purpose: None, topic: None };
             let of_marketing = match address {

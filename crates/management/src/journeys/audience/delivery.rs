@@ -143,7 +143,9 @@ impl JourneyService {
             let addresses = pending
                 .iter()
                 .map(|it| {
-                    self.list.addresses_of(&sender.channel(&it.attempt), it.forecast.customer().sections().profile)
+                    let customer = it.forecast.customer();
+                    let person = CustomerRecipient { id: customer.id(), profile: customer.sections().profile };
+                    self.list.addresses_of(&sender.channel(&it.attempt), person)
                 })
                 .collect();
             let listed = self.list.listed(addresses).await.map_err(|error| QueryError::unavailable(shard, error))?;
