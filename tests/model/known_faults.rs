@@ -20,8 +20,8 @@ const KNOWN_FAULTS: [KnownFault; 6] = [
     KnownFault { name: "merge-takes-other-copy", is_shown_by: sends_late_copy_before_merge },
     // Insights keep the whole order: `cart a; cart b; order a tea; refund b tea; merge b a`.
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
-    // The profile's note outlasts the lift: `join a x; bounce x; address a y; lift x; address a x`.
-    KnownFault { name: "lift-misses-profile", is_shown_by: lifts_note_out_of_reach },
+    // The restored profile has the note again: `join a x; bounce x; backup; lift x; restore-older`.
+    KnownFault { name: "restore-loses-lift", is_shown_by: lifts_note_after_backup },
     // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
 ];
@@ -61,11 +61,10 @@ fn merges_refund_with_its_order(model: &Model, operation: Operation) -> bool {
     matches!(operation, Operation::Merge(..)) && have_both_entered && (a.has_refund_for(b) || b.has_refund_for(a))
 }
 
-/// A lift reaches neither the profile of a former holder, nor a profile in a backup.
-fn lifts_note_out_of_reach(model: &Model, operation: Operation) -> bool {
+fn lifts_note_after_backup(model: &Model, operation: Operation) -> bool {
     let (Operation::Lift(mailbox) | Operation::Start(mailbox)) = operation else { return false };
     let has_note = model.list(mailbox).entries.iter().any(|it| matches!(it.cause, Cause::Bounce | Cause::Complaint));
-    has_note && (model.backup().is_some() || model.has_former_holder(mailbox).is_possible())
+    has_note && model.backup().is_some()
 }
 
 fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {

@@ -145,6 +145,9 @@ pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
     profile.keep_address_times(before);
     addresses::apply_changes(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
     addresses::remember_former(before, &mut profile, &turn.current.taxonomy, turn.at);
+    // The suppression list may have lifted a bounce or a complaint before the profile got its note.
+    let has_new_note = profile.suppressed.keys().any(|channel| !before.suppressed.contains_key(channel));
+    turn.output.links_subscribers |= has_new_note && turn.supports(DataFormat::LISTED_OPT_OUTS);
     turn.changed_facts.note_profile(before, &profile);
     turn.state.set_profile(profile);
 }

@@ -5,13 +5,16 @@
 
 use std::time::Duration;
 
-use baton_model::suppression::{CanonicalAddress, SuppressionCause};
+use baton_model::permission::CustomerRecipient;
+use baton_model::suppression::{CanonicalAddress, DestinationAddress, SuppressionCause, SuppressionEntry};
+use baton_model::taxonomy::Channel;
 use baton_model::text_id::CustomerId;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use super::stating_customer::SHARED_KINDS;
 use super::{SuppressionError, SuppressionList};
 
 /// How long a caller waits for a notice to be delivered.
@@ -45,12 +48,26 @@ impl SuppressionList {
     ) -> Result<(), SuppressionError> {
         self.catch_up().await?;
         let entries = self.record(address.clone()).await?.entries;
-        if entries.iter().any(|entry| {
-            entry.is_active && matches!(entry.cause, SuppressionCause::Bounce | SuppressionCause::Complaint)
-        }) {
+        if entries.iter().any(|entry| entry.is_active && is_noted(entry)) {
             return Ok(());
         }
         self.notify(CustomerNotice::Lifted(address, customer)).await
+    }
+
+    /// Clears the bounces and complaints that a profile notes although the list has lifted them. A lift does not reach
+    /// a customer who has another address at the time, or whose report arrives later.
+    pub(super) async fn clear_lifted_notes(&self, customer: CustomerRecipient<'_>) -> Result<(), SuppressionError> {
+        let Some(noted_at) = customer.profile.suppressed.values().map(|note| note.at).min() else { return Ok(()) };
+        for channel in SHARED_KINDS.map(Channel::placeholder) {
+            let Some(DestinationAddress { address, .. }) = self.destination_of(&channel, customer.profile) else {
+                continue;
+            };
+            let entries = self.record(address.clone()).await?.entries;
+            if entries.iter().any(|entry| is_noted(entry) && !entry.is_active && entry.at >= noted_at) {
+                self.notify_lifted(address, Some(customer.id.clone())).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Removes a device from the customer who had it before.
@@ -90,4 +107,9 @@ impl SuppressionList {
         };
         stream::poll_fn(|context| waiting.poll_recv(context)).for_each_concurrent(CONCURRENCY_MAX, deliver).await;
     }
+}
+
+/// Returns whether profiles note entries with this cause.
+fn is_noted(entry: &SuppressionEntry) -> bool {
+    matches!(entry.cause, SuppressionCause::Bounce | SuppressionCause::Complaint)
 }

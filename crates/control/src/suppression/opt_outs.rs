@@ -46,7 +46,8 @@ impl SuppressionList {
         self.write_concealed_statements(self.compare(vec![customer], StatingCustomer::missing).await?).await
     }
 
-    /// Brings the records of a customer's ids and addresses up to date after a step, a merge or a change of address.
+    /// Makes a profile and the records of its ids and addresses agree after a step, a report, a merge or a change of
+    /// address.
     pub async fn follow_profile(&self, mut customer: StatingCustomer) -> Result<(), SuppressionError> {
         self.write_concealed_statements(self.compare(vec![customer.clone()], StatingCustomer::inherited).await?)
             .await?;
@@ -55,9 +56,10 @@ impl SuppressionList {
         // An opt-in says nothing about the addresses that the customer no longer has.
         customer.former_addresses.clear();
         customer.opted_out_at = None;
-        let lifts = self.compare(vec![customer], StatingCustomer::reversed).await?;
+        let lifts = self.compare(vec![customer.clone()], StatingCustomer::reversed).await?;
         self.audit_lifts(&lifts, None).await?;
-        self.write_statements(lifts).await.map(drop)
+        self.write_statements(lifts).await?;
+        self.clear_lifted_notes(customer.recipient()).await
     }
 
     /// Names the authors of the entries that were listed before data format 11.
