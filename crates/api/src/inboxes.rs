@@ -235,7 +235,7 @@ impl InboxService {
                         detail,
                         attempted: true,
                         provider: String::new(),
-                        is_suspected: false,
+                        spares_profile: false,
                     },
                 )
                 .await;

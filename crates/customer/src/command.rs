@@ -82,8 +82,9 @@ pub enum CustomerCommand {
         /// The provider that got the message. Empty if it is not known, or the report does not count towards its
         /// statistics.
         provider: String,
-        /// Whether it is a bounce that only suggests a dead address. The suppression list alone acts on it.
-        is_suspected: bool,
+        /// Whether the report leaves the profile alone. That is so for a bounce that only suggests a dead address, and
+        /// for a choice about one type of channel, which its page has stored.
+        spares_profile: bool,
     },
     /// Resends an accepted message, or retries a failed one.
     Resend {

@@ -76,8 +76,8 @@ pub(crate) fn run(
         CustomerCommand::NoteOutcome { send, attempt, outcome, provider_reply } => {
             note_outcome::run(turn, send, attempt, &outcome, provider_reply)
         }
-        CustomerCommand::Report { send, status, at, detail, attempted, provider, is_suspected } => {
-            report::run(turn, send, &report::ReportArgs { status, at, detail, attempted, provider, is_suspected })
+        CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile } => {
+            report::run(turn, send, &report::ReportArgs { status, at, detail, attempted, provider, spares_profile })
         }
         CustomerCommand::Resend { send, new_send, enrolment_data, by, reason } => {
             resend::run(turn, send, new_send, enrolment_data, &resend::ResendArgs { by, reason })

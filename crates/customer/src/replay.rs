@@ -22,6 +22,7 @@ use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::send::MessageStatus;
+use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use jiff::{SignedDuration, Timestamp};
@@ -220,14 +221,14 @@ impl HistoryReplayer {
         // With the original documents a report was accepted, whatever the send's state. With others, the message may
         // never have been sent.
         let attempted = self.original_versions.is_some();
-        let report = |send, status, at, detail, is_suspected| CustomerCommand::Report {
+        let report = |send, status, at, detail, spares_profile| CustomerCommand::Report {
             send,
             status,
             at,
             detail,
             attempted,
             provider: String::new(),
-            is_suspected,
+            spares_profile,
         };
         let command = match input {
             HistoryInput::Event { event, traits, arrival } => self.ingest(to_incoming_event(&event, traits), arrival),
@@ -246,7 +247,9 @@ impl HistoryReplayer {
                 self.outcome_command(send, outcome, provider_reply, only_noted)
             }
             HistoryInput::Report { send, status, reported_at, detail } => {
-                report(send, status, reported_at, detail, false)
+                // The history has only the detail of a choice about one type of channel.
+                let spares_profile = status == MessageStatus::Unsubscribed && detail == BY_CHANNEL_CHOICE;
+                report(send, status, reported_at, detail, spares_profile)
             }
             HistoryInput::SuspectedBounce { send, reported_at, detail } => {
                 report(send, MessageStatus::Bounced, reported_at, detail, true)

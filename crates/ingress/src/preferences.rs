@@ -31,6 +31,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
 use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::text_id::TopicId;
+use baton_model::tracking::StoredChoice;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
@@ -300,16 +301,17 @@ impl CustomerPreferences {
     /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that
     /// succeeds.
     async fn count_unsubscribe(&self, target: &UnsubscribeTarget, change: &PreferenceChange) {
-        let detail = match change {
+        let choice = match change {
             PreferenceChange::Choose(chosen) if chosen.get(&target.topic) != Some(&false) => {
                 let is_left = self.topic_on_channel(target).is_some_and(|id| chosen.get(&id) == Some(&false));
-                is_left.then_some(BY_CHANNEL_CHOICE)
+                is_left.then_some((StoredChoice::Channel, BY_CHANNEL_CHOICE))
             }
-            _ => Some(source(change)),
+            _ => Some((StoredChoice::Topic, source(change))),
         };
-        let Some((send, detail)) = target.send.zip(detail.map(str::to_owned)) else { return };
-        let customer = target.customer.clone();
-        let report = OutcomeReport { detail, ..OutcomeReport::new(customer, send, MessageStatus::Unsubscribed) };
+        let Some((send, (choice, detail))) = target.send.zip(choice) else { return };
+        let mut report = OutcomeReport::new(target.customer.clone(), send, MessageStatus::Unsubscribed);
+        report.detail = detail.to_owned();
+        report.origin.stored_choice = Some(choice);
         if let Err(error) = self.calls.report(report).await {
             tracing::warn!(%error, "cannot attribute an unsubscribe to its message");
         }

@@ -43,8 +43,7 @@ pub const BY_LINK: &str = "unsubscribe link";
 /// The `source` of a statement that was made on the preference page.
 pub const BY_PAGE: &str = "preference page";
 
-/// The detail of the report that a message's recipient has left its topic only on that type of channel. The page has
-/// stored the choice, so the report is only counted.
+/// The detail of the report that a message's recipient has left its topic only on that type of channel.
 pub const BY_CHANNEL_CHOICE: &str = "preference page, for one type of channel";
 
 /// The source of entries that are restored from an erased customer's tombstone.

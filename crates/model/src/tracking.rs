@@ -4,6 +4,7 @@ use jiff::SignedDuration;
 
 use crate::identity::VISITOR_PREFIX;
 use crate::send::MessageStatus;
+use crate::suppression::{BY_CHANNEL_CHOICE, BY_LINK, BY_PAGE};
 use crate::text_id::{CustomerId, PurposeId};
 
 /// Open and click tracking for an email. A template must enable at least one of `opens` and `clicks`.
@@ -41,6 +42,28 @@ pub struct ReportOrigin {
     pub is_machine: bool,
     /// Only the wording of the bounce suggests that the address does not exist.
     pub is_suspected: bool,
+    /// What the recipient has chosen, if they have unsubscribed on one of Baton's own pages.
+    pub stored_choice: Option<StoredChoice>,
+}
+
+/// A choice that an unsubscribe or preference page has stored before it reports the unsubscribe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StoredChoice {
+    /// The recipient has left the topic, or all topics.
+    Topic,
+    /// The recipient has left the topic only on the message's type of channel.
+    Channel,
+}
+
+impl StoredChoice {
+    /// Returns the choice of a report from before data format 11, which only its detail names.
+    pub fn before_format_11(detail: &str) -> Option<Self> {
+        match detail {
+            BY_LINK | BY_PAGE => Some(Self::Topic),
+            BY_CHANNEL_CHOICE => Some(Self::Channel),
+            _ => None,
+        }
+    }
 }
 
 /// A person cannot open an email or click its link sooner than this after the provider accepted it.

@@ -87,7 +87,7 @@ impl OriginFields {
             recipients: recipients.into_iter().filter_map(Value::as_str).map(str::to_owned).collect(),
             user_agent: self.user_agent.as_ref().and_then(|field| field.text(values)),
             is_machine: self.machine.as_ref().is_some_and(|field| field.is_true(values)),
-            is_suspected: false,
+            ..ReportOrigin::default()
         }
     }
 }

@@ -294,7 +294,7 @@ impl<'s> ScenarioRunner<'s> {
             detail: String::new(),
             attempted: false,
             provider: String::new(),
-            is_suspected: false,
+            spares_profile: false,
         })
     }
 

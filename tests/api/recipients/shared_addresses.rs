@@ -76,6 +76,17 @@ async fn a_customer_reverses_the_opt_out_of_their_alias() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_wording_of_a_report_does_not_keep_it_off_the_list() {
+    let shop = RecipientFixture::start("").await;
+    shop.join_household(&["ada", "ben"]).await;
+    let offer = shop.trigger("ada", "offer-email").await.remove(0);
+    let report = json!({"customer_id": "ada", "message_id": offer.id, "outcome": "MESSAGE_OUTCOME_UNSUBSCRIBED",
+        "detail": "preference page, for one type of channel"});
+    shop.call("Message/ReportOutcome", &report).await;
+    assert!(!shop.gets_offers("ada").await && !shop.gets_offers("ben").await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_step_opts_the_address_out_and_back_in() {
     let pause = "---
 {kind: Journey, id: pause, category: service, entry: {event: Pause}, steps: [

@@ -6,6 +6,7 @@ use std::time::Duration;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, PurposeId, StepId};
+use baton_model::tracking::StoredChoice;
 use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
@@ -67,6 +68,12 @@ impl InternalClient {
             user_agent: origin.user_agent,
             machine: origin.is_machine,
             suspected: origin.is_suspected,
+            stored_choice: match origin.stored_choice {
+                None => pb::StoredChoice::Unspecified,
+                Some(StoredChoice::Topic) => pb::StoredChoice::Topic,
+                Some(StoredChoice::Channel) => pb::StoredChoice::Channel,
+            }
+            .into(),
         };
         match self.messages.report_outcome(with_timeout(request)).await {
             Ok(_) => Ok(true),

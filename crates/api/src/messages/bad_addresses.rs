@@ -1,7 +1,6 @@
 //! Reports that put an address on the suppression list: bounces, complaints and unsubscribes. No decision of the
 //! customer is needed.
 
-use baton_control::suppression::{BY_LINK, BY_PAGE};
 use baton_customer::HistoryInput;
 use baton_governance::Provenance;
 use baton_model::address::AddressHash;
@@ -11,8 +10,7 @@ use baton_model::permission::Preference;
 use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::suppression::{
-    BY_CHANNEL_CHOICE, CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope,
-    SuppressionStatement,
+    CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, TopicId};
@@ -44,7 +42,7 @@ impl MessageService {
         report: &OutcomeReport,
     ) -> Result<Option<SuppressionScope>, QueryError> {
         // The unsubscribe page has already updated the list, and knows the scope better.
-        if action(send.kind.topic.as_ref(), report).is_none() || is_from_page(report) {
+        if action(send.kind.topic.as_ref(), report).is_none() || report.origin.stored_choice.is_some() {
             return Ok(None);
         }
         let id = send.kind.channel.clone();
@@ -131,7 +129,7 @@ impl MessageService {
         let read =
             move |records: &dyn Records| Ok((erasures::tombstone(records, id)?, has_customer(records, &customer)?));
         let (tombstone, has_returned) = self.customers.read(&report.customer, read).await?;
-        let Some(tombstone) = tombstone.filter(|_| !is_from_page(report)) else {
+        let Some(tombstone) = tombstone.filter(|_| report.origin.stored_choice.is_none()) else {
             return Err(missing);
         };
         if report.status != MessageStatus::Bounced && (tombstone.allowed.is_none() || has_returned) {
@@ -207,10 +205,6 @@ impl MessageService {
         });
         search.await
     }
-}
-
-fn is_from_page(report: &OutcomeReport) -> bool {
-    [BY_LINK, BY_PAGE, BY_CHANNEL_CHOICE].contains(&report.detail.as_str())
 }
 
 fn action(topic: Option<&TopicId>, report: &OutcomeReport) -> Option<SuppressionAction> {

@@ -7,9 +7,9 @@ use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{Category, MessageStatus, OutboundMessage, SendState};
-use baton_model::suppression::{BY_CHANNEL_CHOICE, SuppressionScope};
+use baton_model::suppression::SuppressionScope;
 use baton_model::text_id::CustomerId;
-use baton_model::tracking::{OpenedBy, ReportOrigin, has_machine_mark, link_name};
+use baton_model::tracking::{OpenedBy, ReportOrigin, StoredChoice, has_machine_mark, link_name};
 use baton_ports::errors::QueryError;
 use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_storage::records::inputs;
@@ -62,6 +62,10 @@ impl MessageService {
     /// Records a report about a send that was attempted. Repeating a report changes nothing.
     pub(super) async fn report(&self, mut report: OutcomeReport) -> Result<(), QueryError> {
         report.origin.is_suspected &= self.system.format() >= DataFormat::SUSPECTED_BOUNCES;
+        if self.system.format() < DataFormat::ORIGINS {
+            report.origin.stored_choice = StoredChoice::before_format_11(&report.detail);
+        }
+        report.origin.stored_choice.take_if(|_| report.status != MessageStatus::Unsubscribed);
         let known = match self.customers.customer(&report.customer).await {
             Err(missing @ QueryError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
             known => known?,
@@ -92,7 +96,8 @@ impl MessageService {
             Some(stated) => stated.value == Subscription::Subscribed && at.is_none_or(|at| stated.at <= at),
             None => record.kind.topic.is_some(),
         };
-        let ends_subscription = status == MessageStatus::Unsubscribed && is_subscribed && detail != BY_CHANNEL_CHOICE;
+        let is_channel_choice = report.origin.stored_choice == Some(StoredChoice::Channel);
+        let ends_subscription = status == MessageStatus::Unsubscribed && is_subscribed && !is_channel_choice;
         let is_known = is_known && !ends_subscription;
         let is_first_person =
             known.sections().ledger.sends().opened_by(&record) == Some(OpenedBy::Machine) && !has_machine_mark(&detail);
@@ -124,7 +129,8 @@ impl MessageService {
         // After a switch has ended, a repeated report may be about a message that was lost before it began.
         let is_lost_probe =
             status == MessageStatus::Undelivered && probed.contains(&provider) && !(is_known && stops.is_empty());
-        let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, is_suspected };
+        let spares_profile = is_suspected || is_channel_choice;
+        let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile };
         self.customers.execute(customer, command).await?;
         if is_lost_probe && record.kind.category != Category::Marketing {
             self.resend_probe(known, record).await?;
@@ -171,6 +177,11 @@ impl MessageService {
 }
 
 pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> Result<OutcomeReport, RequestError> {
+    let stored_choice = match request.stored_choice() {
+        pb::StoredChoice::Unspecified => None,
+        pb::StoredChoice::Topic => Some(StoredChoice::Topic),
+        pb::StoredChoice::Channel => Some(StoredChoice::Channel),
+    };
     let pb::ReportOutcomeRequest {
         message_id, outcome, time, detail, recipients, user_agent, machine, suspected, ..
     } = request;
@@ -183,7 +194,7 @@ pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> 
         status: parse_outcome(outcome)?,
         at: request::parse_optional_timestamp("time", time)?,
         detail: one_line(&detail, DETAIL_CHARS_MAX),
-        origin: ReportOrigin { recipients, user_agent, is_machine: machine, is_suspected: suspected },
+        origin: ReportOrigin { recipients, user_agent, is_machine: machine, is_suspected: suspected, stored_choice },
     })
 }
 

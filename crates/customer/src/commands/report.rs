@@ -11,7 +11,6 @@ use baton_model::permission::Preference;
 use baton_model::profile::{BlockedAddress, FormerAddress, Profile, StatedFact, Subscription};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage};
-use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::time::saturating_add;
 use baton_model::tracking::{OpenedBy, has_machine_mark, link_name};
@@ -35,7 +34,7 @@ pub(crate) struct ReportArgs {
     pub detail: String,
     pub attempted: bool,
     pub provider: String,
-    pub is_suspected: bool,
+    pub spares_profile: bool,
 }
 
 /// Applies a report. If the customer is parked (their decisions are suspended), only the send and the profile change,
@@ -55,11 +54,10 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let status = report.status;
     let at = report.at.min(turn.at);
     let detail = report.detail.clone();
-    let is_suspected = report.is_suspected;
-    let input = if is_suspected {
-        HistoryInput::SuspectedBounce { send, reported_at: at, detail }
-    } else {
-        HistoryInput::Report { send, status, reported_at: at, detail }
+    let spares_profile = report.spares_profile;
+    let input = match status {
+        MessageStatus::Bounced if spares_profile => HistoryInput::SuspectedBounce { send, reported_at: at, detail },
+        _ => HistoryInput::Report { send, status, reported_at: at, detail },
     };
     turn.open_input(DecisionCause::Outcome(send), input);
     turn.count_report(send, &report.provider, status);
@@ -68,7 +66,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     apply_status(
         turn,
         send,
-        &StatusChange { status, at, source, all_channels_of_kind: false, is_first_by_person, is_suspected },
+        &StatusChange { status, at, source, all_channels_of_kind: false, is_first_by_person, spares_profile },
     );
     if status == MessageStatus::Clicked {
         count_click(turn, send, &report.detail);
@@ -94,7 +92,7 @@ pub(super) fn bounce_if_unreachable(turn: &mut Turn<'_>, send: SendId, outcome: 
                 source: detail,
                 all_channels_of_kind: true,
                 is_first_by_person: false,
-                is_suspected: false,
+                spares_profile: false,
             },
         );
     }
@@ -110,8 +108,8 @@ struct StatusChange<'f> {
     all_channels_of_kind: bool,
     /// Whether it is the first open or click by a person.
     is_first_by_person: bool,
-    /// Whether it is a bounce that must not block the address for all messages.
-    is_suspected: bool,
+    /// Whether it must neither block the address for all messages nor unsubscribe the customer.
+    spares_profile: bool,
 }
 
 fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
@@ -125,11 +123,11 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
             reclaim_address(turn, &send);
         }
         match status {
-            MessageStatus::Bounced | MessageStatus::Complained if reported.changed && !change.is_suspected => {
+            MessageStatus::Bounced | MessageStatus::Complained if reported.changed && !change.spares_profile => {
                 suppress_address(turn, &send, change);
             }
             // This applies even to a repeated report, because the customer may have subscribed again in between.
-            MessageStatus::Unsubscribed if change.source != BY_CHANNEL_CHOICE => unsubscribe(turn, &send, change),
+            MessageStatus::Unsubscribed if !change.spares_profile => unsubscribe(turn, &send, change),
             _ => {}
         }
         let is_new = |status: &MessageStatus| {

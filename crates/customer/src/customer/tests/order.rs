@@ -168,7 +168,7 @@ fn the_latest_delivery_report_determines_the_suppression_reason() {
                 detail: String::new(),
                 attempted: false,
                 provider: String::new(),
-                is_suspected: false,
+                spares_profile: false,
             });
         }
         let suppressed = fixture.customer.sections().profile.suppressed.values().next().unwrap();

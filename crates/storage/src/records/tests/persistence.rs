@@ -268,7 +268,7 @@ impl Fixture {
                 detail: String::new(),
                 attempted: true,
                 provider: String::new(),
-                is_suspected: false,
+                spares_profile: false,
             },
             10 => CustomerCommand::Pause(SendingPause { by, reason: "asked".to_owned(), since: self.at, until: None }),
             _ => CustomerCommand::Resume { by, reason: "back".to_owned() },
