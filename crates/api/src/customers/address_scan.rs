@@ -17,8 +17,8 @@ use tonic::Request;
 
 use super::CustomerService;
 
-/// The rows of one call, which then takes some tens of milliseconds.
-const PAGE_ROWS: usize = 50_000;
+/// The rows of one call, which then takes some tens of milliseconds. In debug builds, tests must need several calls.
+const PAGE_ROWS: usize = if cfg!(debug_assertions) { 50 } else { 50_000 };
 
 /// The shards that are read at once, so that the round trips to their leaders overlap.
 const SHARDS_AT_ONCE: usize = 8;

@@ -27,8 +27,10 @@ use super::{ListHasher, ScreeningRefusal, SuppressionError, SuppressionList};
 /// The most broadcasts that a node remembers. Beyond it, it forgets them all, and scans once more.
 const BROADCASTS_MAX: usize = 4_096;
 
-/// The pause after a scan that failed, as it does while a shard elects a leader.
+/// The pause after a scan that failed, as it does while a shard elects a leader. It doubles up to the maximum, because
+/// each scan reads the other shards again.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(8);
 
 /// What this node knows about the addresses that several customers have.
 #[derive(Default)]
@@ -101,6 +103,7 @@ impl SuppressionList {
     {
         let SharedAddresses { wanted, latest, .. } = &self.shared;
         let mut wanted = wanted.subscribe();
+        let mut delay = RETRY_DELAY;
         loop {
             let done = latest.borrow().began;
             // The sender lives as long as `self`.
@@ -112,10 +115,17 @@ impl SuppressionList {
                 Err(failure) => Err(failure),
             };
             match shared {
-                Ok(shared) => drop(latest.send_replace(AddressScan { began, shared, failure: None })),
+                Ok(shared) => {
+                    latest.send_replace(AddressScan { began, shared, failure: None });
+                    delay = RETRY_DELAY;
+                }
                 Err(failure) => {
+                    if delay == RETRY_DELAY_MAX {
+                        tracing::warn!(%failure, "broadcasts are waiting for the search for shared addresses");
+                    }
                     latest.send_modify(|scan| scan.failure = Some(failure));
-                    sleep(RETRY_DELAY).await;
+                    sleep(delay).await;
+                    delay = RETRY_DELAY_MAX.min(delay * 2);
                 }
             }
         }
