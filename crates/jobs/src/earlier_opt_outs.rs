@@ -91,18 +91,25 @@ fn read_page(
     let last = ids.last().cloned();
     let mut customers = Vec::new();
     for id in ids {
-        // An unreadable customer gets no messages, and must not hold up the others. One whom a restore is erasing again
-        // must not get a readable address.
-        let is_relevant = |stated: PreferenceStatement| {
-            stated.value.is_opt_out() || matches!(stated.authority, StatementBasis::Step(_))
-        };
-        let has_opted_out = profile_of(records, &id).is_ok_and(|profile| profile.statements().any(is_relevant));
-        if has_opted_out && !erasures::is_pending(records, &id)? {
-            match StatingCustomer::read(records, id) {
-                Err(ReadRowError::Row { .. }) => {}
-                customer => customers.push(customer?),
-            }
+        match read_if_relevant(records, &id) {
+            // An unreadable customer gets no messages, and must not hold up the others.
+            Err(error @ ReadRowError::Row { .. }) => tracing::error!(
+                customer = %id.pseudonym(),
+                %error,
+                "cannot list the opt-outs of an unreadable customer, so they do not apply to other ids with the address"
+            ),
+            customer => customers.extend(customer?),
         }
     }
     Ok((last, customers))
+}
+
+fn read_if_relevant(records: &dyn Records, id: &CustomerId) -> Result<Option<StatingCustomer>, ReadRowError> {
+    let is_relevant =
+        |stated: PreferenceStatement| stated.value.is_opt_out() || matches!(stated.authority, StatementBasis::Step(_));
+    // A customer whom a restore is erasing again must not get a readable address.
+    if !profile_of(records, id)?.statements().any(is_relevant) || erasures::is_pending(records, id)? {
+        return Ok(None);
+    }
+    StatingCustomer::read(records, id.clone()).map(Some)
 }
