@@ -131,6 +131,7 @@ impl Model {
             Operation::Stop(mailbox) => self.stop(mailbox)?,
             Operation::Start(mailbox) => self.start(mailbox)?,
             Operation::Support(id) => self.unsubscribe_by_support(id)?,
+            Operation::Desk(mailbox) => self.unsubscribe_by_source(mailbox)?,
             Operation::Suppress(mailbox) => self.add_entry(mailbox, self.new_opt_out(Cause::Manual)),
             Operation::Lift(mailbox) => self.lift(mailbox, |_| true),
             Operation::ImportList(mailbox) => self.add_entry(mailbox, self.new_opt_out(Cause::Unsubscribe)),

@@ -42,6 +42,8 @@ pub(crate) struct Node {
     pub now: Timestamp,
     pub outbox: Mutex<Outbox>,
     process: Process,
+    /// The API key with which the help desk calls its source.
+    desk_key: String,
     publishes: usize,
     /// The path of the backup, and the number of publishes that it has.
     backup: Option<(String, usize)>,
@@ -65,8 +67,9 @@ impl Node {
         let outbox = Mutex::new(Outbox::create(&files.path().join("messages.jsonl")));
         let now = START.parse().unwrap();
         let process = Process::start(&files, 0, now).await;
-        let node = Self { now, outbox, process, publishes: 0, backup: None, files };
+        let mut node = Self { now, outbox, process, desk_key: String::new(), publishes: 0, backup: None, files };
         node.publish(&documents::initial(worlds)).await;
+        node.create_desk_key().await;
         node
     }
 
@@ -96,6 +99,11 @@ impl Node {
         let response = eventually_within(WAIT_MAX, link, attempt).await;
         ensure!(response.status == 200, "{link} responded with {}", response.status);
         Ok(response.body)
+    }
+
+    pub async fn post_to_desk(&self, body: &Value) -> anyhow::Result<()> {
+        let arguments = ["--oauth2-bearer", &self.desk_key, "--json", &body.to_string()];
+        self.visit(&format!("{PUBLIC_URL}/in/desk"), &arguments).await.map(drop)
     }
 
     /// Ends a round: performs its operation on the cluster if it has one, sends the broadcasts, and returns all
@@ -192,6 +200,12 @@ impl Node {
         self.process = Process::start(&self.files, self.process.number + 1, self.now).await;
         self.process.cli.run(&format!("restore {source}")).await;
         self.process.cli.run(&format!("cluster release --failed-at {failed_at} --yes")).await;
+        self.create_desk_key().await;
+    }
+
+    async fn create_desk_key(&mut self) {
+        let admin = TestCaller::new(self.process.cluster.node(1).socket());
+        self.desk_key = admin.run(&format!("key create desk-{} --role ingest", self.process.number)).await;
     }
 
     /// Merges and the opt-outs for subscribers continue in the background. A step of the clock waits for those that are

@@ -53,6 +53,8 @@ pub(crate) enum Operation {
     Start(Mailbox),
     /// A support agent unsubscribes the customer.
     Support(Id),
+    /// A source unsubscribes whoever has the address.
+    Desk(Mailbox),
     /// An operator adds an entry to the suppression list.
     Suppress(Mailbox),
     Lift(Mailbox),
@@ -87,6 +89,8 @@ pub(crate) enum Event {
     Withdraw,
     Unsubscribe,
     UnsubscribeAll,
+    /// Starts a journey whose step unsubscribes.
+    Pause,
     /// Starts a journey that waits for `Ship`, and whose steps then consent and subscribe.
     Welcome,
     Ship,
@@ -160,6 +164,8 @@ impl OperationKind {
             kind(OptOut, 8, at_any_time(&Id::ALL, &[Event::Unsubscribe])),
             kind(OptOut, 8, at_any_time(&Id::ALL, &[Event::UnsubscribeAll])),
             kind(OptOut, 4, Id::ALL.map(Operation::Support).to_vec()),
+            kind(OptOut, 4, on_time(&Id::ACCOUNTS, &[Event::Pause])),
+            kind(OptOut, 4, mailboxes(Operation::Desk)),
             kind(OptOut, 4, mailboxes(Operation::Click)),
             kind(OptOut, 4, mailboxes(Operation::LeaveAll)),
             kind(OptOut, 4, mailboxes(Operation::Report)),

@@ -31,3 +31,14 @@ steps:
   - {id: wait, wait_for: {event: Shipped}}
   - {id: allow, consent: {add: ads}}
   - {id: subscribe, subscription: {add: offers}}
+---
+{kind: Journey, id: pause, category: service, entry: {event: Paused}, steps: [{id: leave, subscription: {remove: offers}}]}
+---
+# A help desk, which knows only email addresses.
+kind: Source
+id: desk
+webhook: {}
+events:
+  - event: Subscription Changed
+    customer: {trait: email, is: body.email}
+    properties: {topic: "'offers'", status: "'unsubscribed'"}

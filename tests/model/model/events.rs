@@ -155,6 +155,7 @@ impl Model {
             Event::Withdraw | Event::Unsubscribe | Event::UnsubscribeAll => {
                 self.opt_out(id, &OptOut { at, ..self.new_opt_out(cause_of(event)?) });
             }
+            Event::Pause => self.opt_out(id, &self.new_opt_out(Cause::Unsubscribe)),
             Event::Welcome => {
                 require(self.customers.iter().all(|customer| customer.welcomed_at.is_none()))?;
                 self.customer_mut(id).welcomed_at = Some(at);

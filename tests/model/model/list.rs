@@ -139,6 +139,19 @@ impl Model {
         Some(())
     }
 
+    pub(super) fn unsubscribe_by_source(&mut self, mailbox: Mailbox) -> Option<()> {
+        require(!self.uses_sms)?;
+        let opt_out = self.new_opt_out(Cause::Unsubscribe);
+        let holders = self.holders(mailbox);
+        if holders.is_empty() {
+            self.add_entry(mailbox, opt_out.clone());
+        }
+        for id in holders {
+            self.opt_out(id, &opt_out);
+        }
+        Some(())
+    }
+
     pub(super) fn stop(&mut self, mailbox: Mailbox) -> Option<()> {
         require(self.uses_sms)?;
         self.add_entry(mailbox, self.new_opt_out(Cause::Stop));

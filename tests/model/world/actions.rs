@@ -35,6 +35,7 @@ impl World {
             }
             Operation::Click(mailbox) => return self.post_link(node, mailbox, "List-Unsubscribe=One-Click").await,
             Operation::LeaveAll(mailbox) => return self.post_link(node, mailbox, "wish=all").await,
+            Operation::Desk(mailbox) => return node.post_to_desk(&json!({"email": self.address(mailbox)})).await,
             Operation::SignUp(mailbox) => return self.sign_up(node, mailbox).await,
             Operation::Report(mailbox) => ("MessageService/ReportOutcome", self.outcome(mailbox, "UNSUBSCRIBED")),
             Operation::Complain(mailbox) => ("MessageService/ReportOutcome", self.outcome(mailbox, "COMPLAINED")),
@@ -132,6 +133,7 @@ impl World {
             Event::Withdraw => vec![consent("denied")],
             Event::Unsubscribe => vec![subscription("offers", "unsubscribed")],
             Event::UnsubscribeAll => vec![subscription("*", "unsubscribed")],
+            Event::Pause => vec![named("Paused", json!({}))],
             Event::Welcome => vec![named("Welcomed", json!({}))],
             Event::Ship => vec![named("Shipped", json!({}))],
             Event::Cart => vec![named(&cart_id(self.number), json!({}))],
