@@ -13,7 +13,7 @@ use crate::model::{MessageKind, Model, Truth};
 use crate::operation::ClusterOperation::{
     Backup, Crash, Publish, RestoreArchive, RestoreOlder, RestoreSupplement, Split,
 };
-use crate::operation::{ClusterOperation, Event, Id, Mailbox, Operation, OperationKind, Subject};
+use crate::operation::{Addresses, ClusterOperation, Event, Id, Mailbox, Operation, OperationKind, Subject};
 use crate::script::Script;
 
 const WORLDS: usize = 200;
@@ -21,6 +21,7 @@ const WORLDS: usize = 200;
 /// Every so many worlds are about revenue, and the others about permission.
 const REVENUE_EVERY: usize = 4;
 const SMS_EVERY: usize = 7;
+const UNPROVEN_EVERY: usize = 3;
 
 /// The number of scripts from which a world chooses.
 const CANDIDATES: usize = 12;
@@ -44,9 +45,14 @@ pub(crate) fn generate(seed: u64, avoided: &[KnownFault]) -> Vec<Script> {
     let mut counts = BTreeMap::<String, u32>::new();
     let mut scripts = Vec::new();
     for world in 0..WORLDS {
+        let addresses = match (world % SMS_EVERY, world % UNPROVEN_EVERY) {
+            (0, _) => Addresses::Phones,
+            (_, 0) => Addresses::Unproven,
+            _ => Addresses::Proven,
+        };
         let candidates = std::iter::repeat_with(|| {
             let menu = menu(&mut rng, &kinds, world % REVENUE_EVERY == 0);
-            candidate(&mut rng, &plan, &menu, world % SMS_EVERY == 0, avoided)
+            candidate(&mut rng, &plan, &menu, addresses, avoided)
         });
         let novelty = |situation: &String| 1_000_000 / (1 + counts.get(situation).copied().unwrap_or(0)).pow(2);
         let candidates = candidates.flatten().take(CANDIDATES);
@@ -92,10 +98,10 @@ fn candidate(
     rng: &mut Rng,
     plan: &[Option<ClusterOperation>],
     menu: &[&OperationKind],
-    uses_sms: bool,
+    addresses: Addresses,
     avoided: &[KnownFault],
 ) -> Option<Candidate> {
-    let mut model = Model::new(uses_sms);
+    let mut model = Model::new(addresses);
     let mut operations = Vec::new();
     let mut names = Vec::new();
     let mut situations = BTreeSet::new();
@@ -124,7 +130,7 @@ fn candidate(
         situations.extend(situations_after(&model, &next, &names));
         model = next;
     }
-    Some(Candidate { script: Script { uses_sms, operations }, situations })
+    Some(Candidate { script: Script { addresses, operations }, situations })
 }
 
 /// Describes a step: its operation, what it does to the revenue, and each opt-out that alone stops a newsletter.

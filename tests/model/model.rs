@@ -26,11 +26,11 @@ pub(crate) use self::permission::{MessageKind, Verdict};
 pub(crate) use self::statement::Cause;
 use self::statement::Time;
 pub(crate) use self::truth::Truth;
-use crate::operation::{ClusterOperation, Id, Mailbox, Operation};
+use crate::operation::{Addresses, ClusterOperation, Id, Mailbox, Operation};
 
 #[derive(Clone, Default)]
 pub(crate) struct Model {
-    uses_sms: bool,
+    addresses: Addresses,
     /// The number of operations so far.
     step: usize,
     customers: [Customer; Id::ALL.len()],
@@ -54,8 +54,8 @@ pub(crate) struct Newsletter {
 }
 
 impl Model {
-    pub fn new(uses_sms: bool) -> Self {
-        Self { uses_sms, ..Self::default() }
+    pub fn new(addresses: Addresses) -> Self {
+        Self { addresses, ..Self::default() }
     }
 
     /// Returns the model after an operation, or `None` if that is impossible now or has no defined result.
@@ -169,6 +169,10 @@ impl Model {
             let customer = &mut self.customers[id as usize];
             *customer = Customer { state: State::Alias(primary), erased_at: customer.erased_at, ..Customer::default() };
         }
+    }
+
+    fn uses_sms(&self) -> bool {
+        self.addresses == Addresses::Phones
     }
 
     fn now(&self) -> Time {

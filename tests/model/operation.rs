@@ -22,6 +22,17 @@ pub(crate) enum Mailbox {
     Y,
 }
 
+/// What the mailboxes of a world are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Addresses {
+    /// Email addresses that services state as verified.
+    #[default]
+    Proven,
+    /// Email addresses that only a double opt-in proves.
+    Unproven,
+    Phones,
+}
+
 /// An order, whose name is its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Order {

@@ -5,14 +5,14 @@ use std::str::FromStr;
 
 use crate::known_faults::KnownFault;
 use crate::model::Model;
-use crate::operation::{ClusterOperation, Operation};
+use crate::operation::{Addresses, ClusterOperation, Operation};
 
-/// The first entry of a script whose mailboxes are phone numbers.
-const SMS: &str = "sms";
+/// The first entry of a script whose mailboxes are not proven email addresses.
+const PREFIXES: [(Addresses, &str); 2] = [(Addresses::Unproven, "unproven"), (Addresses::Phones, "sms")];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Script {
-    pub uses_sms: bool,
+    pub addresses: Addresses,
     pub operations: Vec<Operation>,
 }
 
@@ -27,7 +27,7 @@ impl Script {
     /// Returns the model at the end, or else the first operation that it does not accept or that is to be avoided.
     pub fn evaluate(&self, avoided: &[KnownFault]) -> Result<Model, Operation> {
         let mut operations = self.operations.iter().copied();
-        operations.try_fold(Model::new(self.uses_sms), |model, operation| {
+        operations.try_fold(Model::new(self.addresses), |model, operation| {
             let is_avoided = avoided.iter().any(|fault| (fault.is_shown_by)(&model, operation));
             model.after(operation).filter(|_| !is_avoided).ok_or(operation)
         })
@@ -41,8 +41,8 @@ impl Script {
 
 impl Display for Script {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let channel = self.uses_sms.then(|| SMS.to_owned());
-        let entries: Vec<_> = channel.into_iter().chain(self.operations.iter().map(Operation::to_string)).collect();
+        let prefix = PREFIXES.iter().filter(|(addresses, _)| *addresses == self.addresses).map(|it| it.1.to_owned());
+        let entries: Vec<_> = prefix.chain(self.operations.iter().map(Operation::to_string)).collect();
         formatter.write_str(&entries.join("; "))
     }
 }
@@ -52,7 +52,7 @@ impl FromStr for Script {
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
         let mut entries = text.split(';').map(str::trim).filter(|entry| !entry.is_empty()).peekable();
-        let uses_sms = entries.next_if_eq(&SMS).is_some();
-        Ok(Self { uses_sms, operations: entries.map(str::parse).collect::<Result<_, _>>()? })
+        let addresses = PREFIXES.iter().find(|(_, name)| entries.next_if_eq(name).is_some()).map_or_default(|it| it.0);
+        Ok(Self { addresses, operations: entries.map(str::parse).collect::<Result<_, _>>()? })
     }
 }

@@ -22,7 +22,7 @@ impl Tally {
         let unused_operations = OperationKind::all().iter().map(|kind| kind.operations[0].name()).collect();
         let mut tally = Self { unused_operations, ..Self::default() };
         for script in scripts {
-            let mut model = Model::new(script.uses_sms);
+            let mut model = Model::new(script.addresses);
             for &operation in &script.operations {
                 model = model.after(operation).expect("the model accepts the script");
                 tally.unused_operations.remove(&operation.name());

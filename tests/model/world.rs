@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::documents::{broadcast_id, cart_id};
 use crate::model::{MessageKind, Model, Truth};
 use crate::node::Node;
-use crate::operation::{Id, Mailbox, Operation};
+use crate::operation::{Addresses, Id, Mailbox, Operation};
 use crate::outbox::Message;
 use crate::script::Script;
 
@@ -46,7 +46,7 @@ pub(crate) struct RoundResult {
 
 impl World {
     pub fn new(number: usize, script: Script) -> Self {
-        let model = Model::new(script.uses_sms);
+        let model = Model::new(script.addresses);
         Self { number, script, model, times: Vec::new(), newsletters: BTreeMap::new(), failure: None }
     }
 
@@ -142,7 +142,7 @@ impl World {
     }
 
     fn address(&self, mailbox: Mailbox) -> String {
-        if self.script.uses_sms {
+        if self.script.addresses == Addresses::Phones {
             format!("+14152{:05}{}", self.number, mailbox as usize)
         } else {
             format!("{mailbox:?}.{}@example.org", self.number).to_lowercase()

@@ -34,7 +34,7 @@ impl Model {
 
     /// The row claims its address, but replaces none, and brings back no erased person.
     pub(super) fn import_as(&mut self, id: Id, mailbox: Mailbox) -> Option<()> {
-        require(!self.uses_sms)?;
+        require(!self.uses_sms())?;
         let customer = self.customer(id);
         if customer.state == State::Erased || customer.address.is_some_and(|own| own != mailbox) {
             return Some(());
@@ -59,7 +59,7 @@ impl Model {
     /// The confirmation subscribes the customer who has the address, or creates one.
     pub(super) fn sign_up(&mut self, mailbox: Mailbox) -> Option<()> {
         let is_banned = self.list(mailbox).entries.iter().any(|entry| entry.cause.is_ban());
-        require(!self.uses_sms && !is_banned)?;
+        require(!self.uses_sms() && !is_banned)?;
         if self.holders(mailbox).is_empty() {
             require(!self.has_former_holder(mailbox).is_possible())?;
             self.create_subscriber(mailbox)?;
@@ -83,7 +83,7 @@ impl Model {
 
     /// Returns who has the address of a row without an id. That is a new subscriber, unless someone has had it before.
     fn match_row(&mut self, mailbox: Mailbox) -> Option<Vec<Id>> {
-        require(!self.uses_sms)?;
+        require(!self.uses_sms())?;
         if self.holders(mailbox).is_empty() {
             match self.list(mailbox).is_erased | self.has_former_holder(mailbox) {
                 Truth::No => self.create_subscriber(mailbox)?,

@@ -3,7 +3,7 @@
 use super::customer::State;
 use super::statement::{Cause, Grant, OptIn, OptOut, Proof, Time};
 use super::{Model, Truth, require};
-use crate::operation::{Event, Id, Mailbox, Operation};
+use crate::operation::{Addresses, Event, Id, Mailbox, Operation};
 
 #[derive(Clone, Copy)]
 pub(crate) struct SentEvent {
@@ -49,12 +49,13 @@ impl Model {
         if is_new { self.accept(sent, at) } else { Some(()) }
     }
 
-    /// Gives the customer an address. If a subscriber has it, that is a claim, and merges them.
+    /// Gives the customer an address. If a subscriber has it, a proven claim merges them.
     pub(super) fn state_address(&mut self, id: Id, mailbox: Mailbox, at: Time) -> Option<()> {
         let now = self.now();
         let is_shared = self.holders(mailbox).contains(&self.primary(id));
         self.customer_mut(id).state_address(mailbox, at, now)?;
-        if self.customer(id).address == Some(mailbox) && self.holders(mailbox).contains(&mailbox.id()) {
+        let is_proven = self.addresses == Addresses::Proven && self.customer(id).address == Some(mailbox);
+        if is_proven && self.holders(mailbox).contains(&mailbox.id()) {
             // Only a restore leaves an account beside a subscriber, and it may have lost the claim.
             require(!is_shared)?;
             self.merge(mailbox.id(), self.primary(id));
@@ -85,13 +86,16 @@ impl Model {
         }
     }
 
-    /// Whether a customer can reverse the opt-outs of others at their address. Nobody verifies a phone number, and the
-    /// opt-outs of an alias are the customer's own.
+    /// Whether a customer can reverse the opt-outs of others at their address. The opt-outs of an alias are the
+    /// customer's own.
     pub(super) fn is_proven(&self, id: Id) -> Truth {
-        if !self.uses_sms {
-            return Truth::certain_if(self.customer(id).is_address_from_event && self.primary(id).is_account());
+        let customer = self.customer(id);
+        let is_account = self.primary(id).is_account();
+        if self.addresses == Addresses::Proven {
+            return Truth::certain_if(customer.is_address_from_event && is_account);
         }
-        if self.ids_of(id).len() == 1 { Truth::No } else { Truth::Maybe }
+        let has_confirmed = customer.opt_ins.iter().any(|opt_in| matches!(opt_in.proof, Proof::DoubleOptIn(_)));
+        if is_account && !has_confirmed && self.ids_of(id).len() == 1 { Truth::No } else { Truth::Maybe }
     }
 
     /// An imported opt-in applies only if there is no opt-out, which may include one that was reversed.

@@ -126,7 +126,7 @@ impl Model {
         self.add_entry(mailbox, opt_out.clone());
         self.list_mut(mailbox).is_author_unclear = true;
         // The erasure has removed the message, and only the report of an email names its address.
-        require(!self.uses_sms || cause == Cause::Unsubscribe)?;
+        require(!self.uses_sms() || cause == Cause::Unsubscribe)?;
         if cause != Cause::Bounce {
             self.react_after_erasure(id);
         }
@@ -140,7 +140,7 @@ impl Model {
     }
 
     pub(super) fn unsubscribe_by_source(&mut self, mailbox: Mailbox) -> Option<()> {
-        require(!self.uses_sms)?;
+        require(!self.uses_sms())?;
         let opt_out = self.new_opt_out(Cause::Unsubscribe);
         let holders = self.holders(mailbox);
         if holders.is_empty() {
@@ -153,14 +153,14 @@ impl Model {
     }
 
     pub(super) fn stop(&mut self, mailbox: Mailbox) -> Option<()> {
-        require(self.uses_sms)?;
+        require(self.uses_sms())?;
         self.add_entry(mailbox, self.new_opt_out(Cause::Stop));
         Some(())
     }
 
     /// A START may be another person's, so what has followed a former holder of the number may stay.
     pub(super) fn start(&mut self, mailbox: Mailbox) -> Option<()> {
-        require(self.uses_sms)?;
+        require(self.uses_sms())?;
         let entries = self.list(mailbox).entries.clone();
         for customer in self.customers.iter_mut().filter(|customer| customer.former.contains_key(&mailbox)) {
             let inherited = |entry: &OptOut| OptOut { cause: Cause::Inherited, ..entry.holding(Truth::Maybe) };

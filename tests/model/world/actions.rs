@@ -12,13 +12,13 @@ use super::World;
 use crate::documents::cart_id;
 use crate::model::SentEvent;
 use crate::node::{Node, PUBLIC_URL, ROUND, WAIT_MAX};
-use crate::operation::{Event, Mailbox, Operation, Order};
+use crate::operation::{Addresses, Event, Mailbox, Operation, Order};
 use crate::outbox::Message;
 
 impl World {
     pub(super) async fn perform(&self, node: &Node, operation: Operation) -> anyhow::Result<()> {
         let unique = format!("{}-{}", self.number, self.step());
-        let channel = if self.script.uses_sms { "sms" } else { "email" };
+        let channel = if self.script.addresses == Addresses::Phones { "sms" } else { "email" };
         let entry = |mailbox, cause| {
             let address = self.address(mailbox);
             json!({"address": address, "channel_type": channel, "cause": cause, "time": node.now})
@@ -29,6 +29,8 @@ impl World {
         };
         let import =
             |contact: Value| json!({"contacts": [contact], "topics": ["offers"], "name": unique, "by": "model"});
+        let proof =
+            if self.script.addresses == Addresses::Proven { json!({"email_verified": true}) } else { json!({}) };
         let (method, request) = match operation {
             Operation::Send { .. } | Operation::Repeat(_) => {
                 return self.send(node, self.model.event_of(operation).unwrap()).await;
@@ -67,7 +69,7 @@ impl World {
             Operation::ImportAs(id, mailbox) => (
                 "ContactService/Import",
                 import(json!({"customer_id": self.customer_id(id), "email": self.address(mailbox), "subscribed": true,
-                        "traits_json": json!({"email_verified": true}).to_string()})),
+                        "traits_json": proof.to_string()})),
             ),
             Operation::Merge(secondary, primary) => (
                 "CustomerService/Merge",
@@ -117,8 +119,12 @@ impl World {
         let address = |mailbox| {
             let address = self.address(mailbox);
             // Imports and the form have it in lower case, and Baton must recognise it.
-            let email = json!({"email": address.to_uppercase(), "email_verified": true});
-            identify("", "", &if self.script.uses_sms { json!({"phone": address}) } else { email })
+            let traits = match self.script.addresses {
+                Addresses::Proven => json!({"email": address.to_uppercase(), "email_verified": true}),
+                Addresses::Unproven => json!({"email": address.to_uppercase()}),
+                Addresses::Phones => json!({"phone": address}),
+            };
+            identify("", "", &traits)
         };
         let payment = |name, order: Order, cents: i32| {
             let currency = if order.is_in_dollars() { "USD" } else { "EUR" };
