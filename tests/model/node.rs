@@ -201,6 +201,8 @@ impl Node {
         self.process.cli.run(&format!("restore {source}")).await;
         self.process.cli.run(&format!("cluster release --failed-at {failed_at} --yes")).await;
         self.create_desk_key().await;
+        let has_run = async || self.process.cli.last_run("restored-opt-outs").await;
+        eventually_within(WAIT_MAX, "the profiles have their opt-outs", has_run).await;
     }
 
     async fn create_desk_key(&mut self) {

@@ -15,6 +15,7 @@ mod histories;
 pub(crate) mod merging;
 mod overview;
 mod permissions;
+mod restored_opt_outs;
 mod search;
 mod segments;
 mod shortened_retention;

@@ -140,6 +140,7 @@ impl NodeApi {
             Arc::new(self.customers(port)).shortened_retention_job(),
             Arc::new(self.customers(port)).merge_repair_job(),
             Arc::new(self.customers(port)).address_scan_job(),
+            Arc::new(self.customers(port)).restored_opt_outs_job(),
             Arc::new(ErasureReplay { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(EarlierErasures { customers: Arc::clone(&self.customers), list: Arc::clone(&self.list) }).job(),
             Arc::new(ContactService(self.customers(port))).earlier_pairs_job(),

@@ -1,5 +1,5 @@
-//! The suppression list: the addresses and ids that must not get messages. It is a Raft group of its own, with a replica
-//! on every node, so that neither a catalog upload nor a customer whose decisions fail can delay an opt-out.
+//! The suppression list: the addresses and ids that must not get messages. It is a Raft group of its own, with a
+//! replica on every node, so that neither a catalog upload nor a customer whose decisions fail can delay an opt-out.
 //!
 //! A *statement* adds or lifts an *entry* (a bounce, complaint or opt-out) in the *record* of an address. Any node
 //! writes through the group's leader ([`writing`]). Every node reads its own copy right before each delivery attempt

@@ -116,6 +116,7 @@ impl Model {
             listed_in: None,
             author: None,
             is_unticked: Truth::No,
+            is_event: false,
             via: Vec::new(),
         }
     }
@@ -157,7 +158,7 @@ impl Model {
             Event::OptIn => self.opt_in(id, Grant::BOTH, proof, at, Truth::Yes),
             Event::HistoricalOptIn => self.import_opt_in(id, Truth::Yes),
             Event::Withdraw | Event::Unsubscribe | Event::UnsubscribeAll => {
-                self.opt_out(id, &OptOut { at, ..self.new_opt_out(cause_of(event)?) });
+                self.opt_out(id, &OptOut { at, is_event: true, ..self.new_opt_out(cause_of(event)?) });
             }
             Event::Pause => self.opt_out(id, &self.new_opt_out(Cause::Unsubscribe)),
             Event::Welcome => {

@@ -128,7 +128,10 @@ impl Model {
             let newer = lost.customer(id);
             for opt_out in &newer.opt_outs {
                 let holds = Truth::certain_if(opt_out.step > since && newer.is_bound_by(opt_out).is_certain());
-                let opt_out = opt_out.holding(holds & Truth::certain_if(opt_out.cause != Cause::Inherited));
+                // Without a profile, it stays with the id, and may not reach the addresses that the id gets later.
+                let has_profile = opt_out.is_event || self.customer(id).state != State::Lost;
+                let opt_out =
+                    opt_out.holding(holds & Truth::certain_if(has_profile && opt_out.cause != Cause::Inherited));
                 // The consent that it withdrew may have been lost.
                 let opt_out = OptOut { is_unticked: Truth::Maybe, ..opt_out };
                 self.customer_mut(id).receive(opt_out.through("a restore"), now);

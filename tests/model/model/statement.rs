@@ -38,6 +38,8 @@ pub(crate) struct OptOut {
     pub author: Option<Id>,
     /// Whether it refuses a consent that the customer has never given.
     pub is_unticked: Truth,
+    /// Whether it came as an event, whose replay after a restore creates its customer again.
+    pub is_event: bool,
     /// What it has been through since. This explains a verdict, and changes none.
     pub via: Vec<&'static str>,
 }

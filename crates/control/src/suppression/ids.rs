@@ -18,6 +18,18 @@ impl ListHasher {
 }
 
 impl SuppressionList {
+    /// Reads the records of those ids that have one, from the local copy.
+    pub async fn records_of_ids(
+        &self,
+        ids: Vec<CustomerId>,
+    ) -> Result<Vec<(CustomerId, SuppressionRecord)>, SuppressionError> {
+        let listed = self.read(move |records, hasher| {
+            let read = |id| Ok(rows::own_record(records, hasher.customer(&id))?.map(|record| (id, record)));
+            ids.into_iter().map(read).filter_map(Result::transpose).collect()
+        });
+        listed.await
+    }
+
     /// Writes the statements that `differences` finds between each profile and the record of each of its ids.
     pub(super) async fn list_under_ids(
         &self,

@@ -45,7 +45,11 @@ impl RecipientSuppressions {
 
     /// Returns the customer's profile with the opt-outs that only the list has.
     pub fn complete<'p>(&self, profile: &'p Profile) -> Cow<'p, Profile> {
-        self.of_id.as_ref().map_or(Cow::Borrowed(profile), |record| record.complete(profile))
+        let mut completed = Cow::Borrowed(profile);
+        for opt_out in self.of_id.iter().flat_map(|record| record.opt_outs_missing_in(profile)) {
+            completed.to_mut().record(opt_out);
+        }
+        completed
     }
 
     /// Returns whether the address's opt-out from all topics can have been lifted since an instant.

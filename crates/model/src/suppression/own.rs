@@ -3,8 +3,6 @@
 //! The profile caches them, because a decision cannot read the list. A restored profile may lack some, so the last
 //! check before a delivery attempt completes it from this record.
 
-use std::borrow::Cow;
-
 use jiff::Timestamp;
 
 use super::{OptOutAuthor, StatementKind, StoredStatement, SuppressionCause, SuppressionEntry};
@@ -58,18 +56,13 @@ impl SuppressionRecord {
         self.own_opt_outs().filter_map(reversal).collect()
     }
 
-    /// Returns the profile with those opt-outs of this record that it neither has nor reverses.
-    pub fn complete<'p>(&self, profile: &'p Profile) -> Cow<'p, Profile> {
-        let mut completed = Cow::Borrowed(profile);
-        for opt_out in self.own_opt_outs() {
-            let is_known = profile.statement_about(&opt_out.value).is_some_and(|stated| {
-                is_reversal(&stated, &opt_out) || (stated.value.is_opt_out() && stated.at >= opt_out.at)
-            });
-            if !is_known {
-                completed.to_mut().record(opt_out);
-            }
-        }
-        completed
+    /// Returns the opt-outs of this record that a profile neither has nor reverses.
+    pub fn opt_outs_missing_in(&self, profile: &Profile) -> impl Iterator<Item = PreferenceStatement> {
+        self.own_opt_outs().filter(|opt_out| {
+            !profile.statement_about(&opt_out.value).is_some_and(|stated| {
+                is_reversal(&stated, opt_out) || (stated.value.is_opt_out() && stated.at >= opt_out.at)
+            })
+        })
     }
 
     fn own_opt_outs(&self) -> impl Iterator<Item = PreferenceStatement> {
