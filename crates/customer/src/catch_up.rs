@@ -18,6 +18,7 @@ use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::event::Event;
 use baton_model::history::StoredEvent;
 use baton_model::identity::MergeMode;
+use baton_model::permission::StatementBasis;
 use baton_model::reason::ReasonCode;
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::taxonomy::{ChannelKind, Taxonomy};
@@ -26,6 +27,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::commands::ingest::resolve_timing;
 use crate::merge::claim;
+use crate::profile::statement_of;
 use crate::unsigned::is_unsigned;
 use crate::{Customer, CustomerCommand, DecisionEnvironment, DecisionSettings};
 pub(crate) use kill_switches::{settings_at, waits_for_pause_end};
@@ -45,15 +47,25 @@ pub fn earliest(catch_up: &CatchUpPhase, settings: &DecisionSettings) -> Timesta
 }
 
 /// Sorts stored events by when they happened, and gives each that time as its timestamp. Events of one instant keep
-/// their order.
+/// their order, and an opt-out stays behind the opt-ins without a timestamp that arrived before it, which yield to it.
 pub fn sort_by_occurrence(
     stored: impl IntoIterator<Item = (Event, Timestamp)>,
     settings: &DecisionSettings,
 ) -> Vec<Event> {
-    let mut events: Vec<Event> =
-        stored.into_iter().map(|(event, received_at)| with_occurrence_time(event, received_at, settings)).collect();
-    events.sort_by_key(|event| event.timestamp);
-    events
+    let mut events = Vec::new();
+    let mut opted_in_at = None;
+    for (event, received_at) in stored {
+        let event = with_occurrence_time(event, received_at, settings);
+        let mut position = event.timestamp;
+        match statement_of(&event, event.timestamp.unwrap_or(received_at)) {
+            Ok(Some(stated)) if stated.value.is_opt_out() => position = position.max(opted_in_at),
+            Ok(Some(stated)) if stated.authority == StatementBasis::Live => opted_in_at = opted_in_at.max(position),
+            _ => {}
+        }
+        events.push((position, event));
+    }
+    events.sort_by_key(|(position, _)| *position);
+    events.into_iter().map(|(_, event)| event).collect()
 }
 
 /// Whether the customer needs catch-up steps: a timer is due by `until`, a send is in the outbox, something waits for a
