@@ -5,6 +5,7 @@
 //! therefore wins in any order of arrival, and two copies of a record are joined by the union of their statements.
 
 mod author;
+mod bounds;
 mod imports;
 mod own;
 mod stored;

@@ -9,14 +9,6 @@ use jiff::Timestamp;
 
 use super::{OptOutAuthor, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
 
-/// The most entries of a record. Beyond it the oldest lifted entry is forgotten; if there is none, all marketing is
-/// suppressed in place of one more topic or purpose.
-pub(super) const ENTRIES_MAX: usize = 256;
-
-/// How many statements a record keeps beyond the two that each entry needs. Above that, it keeps only those two. Its
-/// entries stay the same, but an opt-out of several customers then has no author for good.
-pub(super) const HISTORY_MAX: usize = 64;
-
 /// A statement about one cause and scope.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredStatement {
@@ -81,14 +73,11 @@ impl SuppressionRecord {
         self.statements
             .sort_by(|a, b| (a.identity(), &a.id, &a.detail, &a.by).cmp(&(b.identity(), &b.id, &b.detail, &b.by)));
         self.statements.dedup_by(|a, b| a.identity() == b.identity());
+        self.shorten();
         self.derive_entries();
-        if self.statements.len() > 2 * self.entries.len() + HISTORY_MAX {
-            let entries = std::mem::take(&mut self.entries);
-            self.restate(entries);
-        }
     }
 
-    /// Replaces the statements by the fewest that amount to these entries.
+    /// Gives the record the fewest statements that amount to the entries of a row from before data format 11.
     pub fn restate(&mut self, mut entries: Vec<SuppressionEntry>) {
         self.statements.clear();
         // A subscription to a topic has outlasted the general unsubscribe with the same time, so it must follow that.
@@ -110,15 +99,8 @@ impl SuppressionRecord {
 
     /// Adds a statement that has just arrived. Returns whether its entry became active or was lifted.
     pub(super) fn add(&mut self, mut statement: StoredStatement) -> bool {
-        let is_new_entry = self.entry(statement.cause, &statement.scope).is_none();
-        if is_new_entry && self.entries.len() >= ENTRIES_MAX && !statement.scope.is_general() {
-            if !statement.kind.is_opt_out() {
-                return false;
-            }
-            match self.entries.iter().filter(|entry| !entry.is_active).min_by_key(|entry| entry.at).cloned() {
-                Some(oldest) => self.retain(|known| !known.is_about(oldest.cause, &oldest.scope)),
-                None => statement.scope = SuppressionScope::Marketing,
-            }
+        if !self.make_room(&mut statement) {
+            return false;
         }
         let StoredStatement { at, cause, .. } = statement;
         let scope = statement.scope.clone();
@@ -149,7 +131,7 @@ impl SuppressionRecord {
                     state.lift.take_if(|lift| lift.cause == *cause && matches!(lift.scope, SuppressionScope::Topic(_)));
                 }
             }
-            states.entry((*cause, scope)).or_default().apply(statement);
+            states.entry(statement.subject()).or_default().apply(statement);
         }
         self.entries = states.into_values().filter_map(EntryState::into_entry).collect();
     }
@@ -174,8 +156,12 @@ impl StoredStatement {
         Self { at, delay: 0, kind, cause: SuppressionCause::Unsubscribe, scope, author, id, by, detail }
     }
 
+    pub(super) fn subject(&self) -> (SuppressionCause, &SuppressionScope) {
+        (self.cause, &self.scope)
+    }
+
     pub(super) fn is_about(&self, cause: SuppressionCause, scope: &SuppressionScope) -> bool {
-        self.cause == cause && self.scope == *scope
+        self.subject() == (cause, scope)
     }
 
     fn position(&self) -> i128 {

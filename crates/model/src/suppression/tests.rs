@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 
-use super::stored::{ENTRIES_MAX, HISTORY_MAX};
+use super::bounds::{ENTRIES_MAX, HISTORY_MAX, STATEMENTS_PER_ENTRY};
 use super::*;
 use crate::permission::{
     ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, StatementBasis, may_contact,
@@ -185,15 +185,36 @@ fn later_statements_do_not_change_what_applied_to_an_earlier_holder() {
     }
 }
 
+/// The statements of a start, and then so many others that the record is shortened.
+fn long_history(start: &[&str], later: impl Fn(usize) -> String) -> SuppressionRecord {
+    let later = (0..3 * HISTORY_MAX).map(|number| format!("{number} - {}", later(number)));
+    let record = record_of(&Vec::from_iter(start.iter().map(ToString::to_string).chain(later)));
+    assert!(record.statements.len() <= STATEMENTS_PER_ENTRY * record.entries.len() + HISTORY_MAX);
+    record
+}
+
 #[test]
-fn a_long_history_is_shortened_and_keeps_its_entries() {
-    let toggles = (0..=3 * HISTORY_MAX).map(|number| format!("{number} - {}", ["STOP", "START"][number % 2]));
-    let statements: Vec<String> = ["a 10 by ben".to_owned()].into_iter().chain(toggles).collect();
-    let record = record_after(&statements.iter().map(String::as_str).collect::<Vec<_>>());
-    assert!(record.statements.len() <= 2 * record.entries.len() + HISTORY_MAX);
-    assert_eq!(allowed_messages(&record, None), "");
-    let started = joined([record, record_after(&["z 99 subscribe news"])]);
-    assert!(started.entries[1].own_statement([&"ben".parse().unwrap()]).is_some());
+fn a_shortened_history_keeps_the_opt_out_of_an_earlier_holder_unless_it_was_annulled() {
+    let toggle = |number: usize| ["STOP", "START"][number % 2].to_owned();
+    let record = long_history(&["a 5 STOP", "b 6 lift", "c 10 STOP", "d 30 START"], toggle);
+    assert!(allowed_messages(&record, None).contains("news"));
+    for (second, is_stopped) in [(8, false), (20, true)] {
+        assert_eq!(allowed_messages(&record.clone().as_of(at(second)), None).is_empty(), is_stopped, "{second}");
+    }
+}
+
+#[test]
+fn an_older_copy_revives_nothing_in_a_shortened_history() {
+    let record = long_history(&["a 10 by ada", "b 20 undone-by ada"], |number| {
+        ["by ben", "undone-by ben"][number % 2].to_owned()
+    });
+    assert!(allowed_messages(&joined([record, record_after(&["a 10 by ada"])]), None).contains("news"));
+}
+
+#[test]
+fn the_opt_outs_of_too_many_customers_lose_their_authors() {
+    let record = long_history(&[], |number| format!("by customer-{number}"));
+    assert_eq!((allowed_messages(&record, None).as_str(), record.entries[0].author), ("receipt service", None));
 }
 
 #[test]
