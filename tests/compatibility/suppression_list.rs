@@ -120,7 +120,8 @@ fn the_record_of_an_id_matches_golden_bytes() {
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
-    let (written, _) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH, DataFormat(11)).unwrap();
+    // The leader may be the last to learn of the new format.
+    let (written, _) = rows::apply(empty.as_ref(), changes, Timestamp::UNIX_EPOCH, DataFormat(10)).unwrap();
     let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
     assert_eq!(written, golden("own-opt-outs-5.txt", &written));
     let record = rows::own_record(stored(&directories[1], "own-opt-outs-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();

@@ -16,7 +16,8 @@ layout_enum!(StatementKind { 1 => Lift, 2 => Annulment, 3 => Retained, 4 => OptO
 layout_struct!(ImportedEntry { cause, scope, import, statement, is_touched });
 
 pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
-    if format < DataFormat::LISTED_OPT_OUTS {
+    // An author shows that the format has been raised, even if this node has not learned of that yet.
+    if format < DataFormat::LISTED_OPT_OUTS && record.statements.iter().all(|statement| statement.author.is_none()) {
         return record_before_11::write(record);
     }
     let SuppressionRecord { address, statements, entries: _, seen, imports, is_erased } = record;
