@@ -108,11 +108,18 @@ async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
     let directory = tempfile::tempdir().unwrap();
     let backup = format!("backup {} -o json", directory.path().display());
     let mut shop = RecipientFixture::start("").await;
-    for id in ["ada", "ada-app", "ben"] {
+    for id in ["ada", "ada-app", "ben", "cleo"] {
         let context = json!({"device": {"token": format!("{id}-phone"), "type": "ios"}}).to_string();
         shop.ingest([baton_wire::pb::v1::Event { context_json: context, ..consent(id, "granted") }]).await;
     }
+    shop.ingest([consent("dan", "granted"), traits("dan", &json!({"email": "dan@example.org"}))]).await;
+    shop.ingest([traits("cleo", &json!({"email": "cleo@example.org"})), subscription("cleo", "*", "unsubscribed")])
+        .await;
     let older: Value = shop.operator.run(&backup).await.parse().unwrap();
+    // The restore undoes this merge, and leaves `dan` without the opt-out that preceded it.
+    shop.operator.run("customer merge dan cleo --reason mistake").await;
+    shop.until_merged("dan", "cleo").await;
+    shop.ingest([consent("cleo", "granted"), subscription("cleo", "other", "unsubscribed")]).await;
     shop.operator.run("customer merge ada-app ada --reason twice").await;
     shop.until_merged("ada-app", "ada").await;
     let offer = shop.trigger("ada", "offer-push").await.remove(0);
@@ -125,6 +132,8 @@ async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
         assert_eq!(shop.trigger(id, "offer-push").await.len(), offers, "{id}");
     }
     assert_eq!(shop.trigger("ada", "receipt-push").await.len(), 1);
+    let permissions = shop.customer("dan").await.unwrap().permissions;
+    assert!(permissions.iter().all(|it| it.topics == ["offers"]), "{permissions:?}");
     shop.ingest([subscription("ada", "offers", "subscribed")]).await;
     assert_eq!(shop.trigger("ada", "offer-push").await.len(), 1);
 }

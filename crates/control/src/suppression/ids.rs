@@ -1,7 +1,7 @@
 //! Lists a customer's opt-outs and their reversals under the hashes of their ids.
 //!
-//! There they apply on every channel, and outlast the restore of an older profile. Each known id of the person gets
-//! them, because such a restore may undo a merge. A link to the primary would instead tie the ids together for good.
+//! There they apply on every channel, and outlast the restore of an older profile. An alias gets those since its
+//! merge, because such a restore may undo the merge. A link to the primary would instead tie the ids together for good.
 
 use baton_model::profile::Profile;
 use baton_model::suppression::{OwnStatement, SuppressionRecord};
@@ -43,9 +43,11 @@ impl SuppressionList {
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
             for customer in &customers {
-                for key in customer.known_ids().map(|id| hasher.customer(id)) {
-                    let statements =
+                for (id, since) in customer.known_ids() {
+                    let key = hasher.customer(id);
+                    let mut statements =
                         differences(&rows::own_record(records, key)?.unwrap_or_default(), &customer.profile);
+                    statements.retain(|statement| statement.opt_out.is_none() || statement.at >= since);
                     changes.extend(statements.into_iter().map(|statement| SuppressionChange::Own(key, statement)));
                 }
             }

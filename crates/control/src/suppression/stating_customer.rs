@@ -1,6 +1,8 @@
 //! Compares a customer's consents and subscriptions with the record of one of their addresses, and returns the
 //! statements that the record lacks.
 
+use std::collections::BTreeMap;
+
 use baton_model::address::{AddressKind, LookupAddress, is_email};
 use baton_model::permission::{CustomerRecipient, Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::Profile;
@@ -25,7 +27,8 @@ pub(super) const SHARED_KINDS: [ChannelKind; 3] = [ChannelKind::Email, ChannelKi
 #[derive(Clone)]
 pub struct StatingCustomer {
     id: CustomerId,
-    aliases: Vec<CustomerId>,
+    /// The ids that were merged into this one, and when.
+    aliases: BTreeMap<CustomerId, Timestamp>,
     /// Has only the addresses that a trusted sender has stated.
     pub(super) profile: Profile,
     /// Whether the id takes the place of an address that the profile lacks.
@@ -54,7 +57,7 @@ impl StatingCustomer {
         profile.traits.extend(missing.map(|name| (name.to_owned(), Value::from(id.as_str()))));
         Self {
             id,
-            aliases: Vec::new(),
+            aliases: BTreeMap::new(),
             profile,
             is_known_by_id_only: missing.is_some(),
             former_addresses: Vec::new(),
@@ -66,7 +69,7 @@ impl StatingCustomer {
     /// Reads a customer from their shard.
     pub fn read(records: &dyn Records, id: CustomerId) -> Result<Self, ReadRowError> {
         let profile = profile_of(records, &id)?;
-        let aliases = identity_of(records, &id)?.aliases.into_iter().map(|merge| merge.secondary).collect();
+        let aliases = identity_of(records, &id)?.aliases.into_iter().map(|merge| (merge.secondary, merge.at)).collect();
         Ok(Self { aliases, ..Self::new(id, &profile) })
     }
 
@@ -118,7 +121,7 @@ impl StatingCustomer {
 
     /// Names the customer as the author of the opt-outs of their aliases.
     pub(super) fn inherited(&self, listed: &AddressRecord) -> Vec<SuppressionStatement> {
-        let of_aliases = listed.unsubscribes().filter(|entry| entry.own_statement(&self.aliases).is_some());
+        let of_aliases = listed.unsubscribes().filter(|entry| entry.own_statement(self.aliases.keys()).is_some());
         of_aliases.map(|entry| self.attribution(listed, entry)).collect()
     }
 
@@ -144,13 +147,15 @@ impl StatingCustomer {
         listed.unsubscribes().filter(is_own).map(|entry| self.attribution(listed, entry)).collect()
     }
 
-    /// Returns the id, and the aliases that are not anonymous. A person can have a thousand anonymous ones.
-    pub(super) fn known_ids(&self) -> impl Iterator<Item = &CustomerId> {
-        self.ids().filter(|id| **id == self.id || !id.is_visitor())
+    /// Returns the customer's ids, each with the time since which it is theirs. It leaves out anonymous aliases, of
+    /// which a person can have a thousand.
+    pub(super) fn known_ids(&self) -> impl Iterator<Item = (&CustomerId, Timestamp)> {
+        let aliases = self.aliases.iter().filter(|(alias, _)| !alias.is_visitor());
+        aliases.map(|(alias, merged_at)| (alias, *merged_at)).chain([(&self.id, Timestamp::MIN)])
     }
 
     fn ids(&self) -> impl Iterator<Item = &CustomerId> {
-        std::iter::once(&self.id).chain(&self.aliases)
+        std::iter::once(&self.id).chain(self.aliases.keys())
     }
 
     /// Returns the opt-outs that concern the customer's address of this type.

@@ -35,10 +35,8 @@ const REPLIES_EXPECTED_FOR: SignedDuration = SignedDuration::from_hours(30 * 24)
 pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     let ours = Arc::clone(&turn.state.profile);
     let current = Arc::clone(&turn.current);
-    // The suppression list must learn that their opt-outs are the primary's own, even if they lose against its opt-ins.
-    // It also lists ours under the other id.
-    let has_opt_outs = theirs.opt_outs().next().is_some() || (!is_visitor && ours.opt_outs().next().is_some());
-    turn.output.links_subscribers |= has_opt_outs && turn.supports(DataFormat::LISTED_OPT_OUTS);
+    // The suppression list must learn that these are the primary's own, even if they lose against its opt-ins.
+    turn.output.links_subscribers |= theirs.opt_outs().next().is_some() && turn.supports(DataFormat::LISTED_OPT_OUTS);
     let mut merged = Profile::clone(&ours);
     for statement in theirs.statements().filter_map(|statement| inherited(turn, statement, theirs, is_visitor)) {
         merged.record(statement);
