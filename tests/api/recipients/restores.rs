@@ -124,6 +124,9 @@ async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
     shop.until_merged("ada-app", "ada").await;
     let offer = shop.trigger("ada", "offer-push").await.remove(0);
     shop.operator.run(&format!("message report ada {} unsubscribed", offer.id)).await;
+    shop.join("eve").await;
+    let offer = shop.trigger("eve", "offer-email").await.remove(0);
+    shop.operator.run(&format!("message report eve {} unsubscribed", offer.id)).await;
     shop.operator.run(&backup).await;
 
     shop.replace(3).await;
@@ -136,6 +139,13 @@ async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
     assert!(permissions.iter().all(|it| it.topics == ["offers"]), "{permissions:?}");
     shop.ingest([subscription("ada", "offers", "subscribed")]).await;
     assert_eq!(shop.trigger("ada", "offer-push").await.len(), 1);
+
+    // The backup lacks this customer, so only the list has their opt-out when they are merged.
+    eventually("the job has run", async || shop.operator.last_run("restored-opt-outs").await).await;
+    shop.ingest([consent("eve", "granted")]).await;
+    shop.operator.run("customer merge eve ben --reason twice").await;
+    shop.until_merged("eve", "ben").await;
+    assert_eq!(shop.trigger("ben", "offer-push").await.len(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]

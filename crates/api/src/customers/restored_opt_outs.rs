@@ -66,7 +66,7 @@ fn missing_opt_outs(
     id: &CustomerId,
     listed: &SuppressionRecord,
 ) -> Result<Vec<IngestEvent>, ReadRowError> {
-    // The primary of an alias has the same record.
+    // The merge has given them to the primary.
     if identity_of(records, id)?.seal.is_some() {
         return Ok(Vec::new());
     }
