@@ -1,7 +1,7 @@
 //! The faults of Baton that the model would find. Generated scripts avoid them, unless `BATON_MODEL_FAULTS` names them.
 //! When you fix one, delete its entry, and save its script as a regression test.
 
-use crate::model::{Cause, Model};
+use crate::model::Model;
 use crate::operation::{ClusterOperation, Event, Id, Operation};
 
 #[derive(Clone, Copy)]
@@ -11,7 +11,7 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 6] = [
+const KNOWN_FAULTS: [KnownFault; 5] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
     // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
@@ -20,8 +20,6 @@ const KNOWN_FAULTS: [KnownFault; 6] = [
     KnownFault { name: "merge-takes-other-copy", is_shown_by: sends_late_copy_before_merge },
     // Insights keep the whole order: `cart a; cart b; order a tea; refund b tea; merge b a`.
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
-    // The restored profile has the note again: `join a x; bounce x; backup; lift x; restore-older`.
-    KnownFault { name: "restore-loses-lift", is_shown_by: lifts_note_after_backup },
     // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
 ];
@@ -59,12 +57,6 @@ fn merges_refund_with_its_order(model: &Model, operation: Operation) -> bool {
     let [a, b] = Id::ACCOUNTS.map(|id| &model.customer(id).ledger);
     let have_both_entered = a.has_entered() && b.has_entered();
     matches!(operation, Operation::Merge(..)) && have_both_entered && (a.has_refund_for(b) || b.has_refund_for(a))
-}
-
-fn lifts_note_after_backup(model: &Model, operation: Operation) -> bool {
-    let (Operation::Lift(mailbox) | Operation::Start(mailbox)) = operation else { return false };
-    let has_note = model.list(mailbox).entries.iter().any(|it| matches!(it.cause, Cause::Bounce | Cause::Complaint));
-    has_note && model.backup().is_some()
 }
 
 fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {

@@ -23,8 +23,7 @@ pub(crate) use self::events::SentEvent;
 pub(crate) use self::ledger::{Figures, RATES};
 use self::list::AddressRecord;
 pub(crate) use self::permission::{MessageKind, Verdict};
-pub(crate) use self::statement::Cause;
-use self::statement::Time;
+use self::statement::{Cause, Time};
 pub(crate) use self::truth::Truth;
 use crate::operation::{Addresses, ClusterOperation, Id, Mailbox, Operation};
 

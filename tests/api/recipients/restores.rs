@@ -149,6 +149,24 @@ async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_lift_since_the_backup_lets_receipts_through() {
+    let directory = tempfile::tempdir().unwrap();
+    let backup = format!("backup {} -o json", directory.path().display());
+    let mut shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    let receipt = shop.trigger("ada", "receipt-email").await.remove(0);
+    shop.operator.run(&format!("message report ada {} bounced", receipt.id)).await;
+    let older: Value = shop.operator.run(&backup).await.parse().unwrap();
+    shop.operator.run("suppression lift ada@example.org --reason repaired").await;
+    shop.operator.run(&backup).await;
+
+    shop.replace(3).await;
+    shop.operator.run(&format!("restore {}", older["place"].as_str().unwrap())).await;
+    eventually("the job has run", async || shop.operator.last_run("restored-opt-outs").await).await;
+    assert_eq!(shop.trigger("ada", "receipt-email").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_backup_gets_the_opt_outs_and_erasures_of_a_newer_archive() {
     let archive = tempfile::tempdir().unwrap();
     let elsewhere = tempfile::tempdir().unwrap();

@@ -1,11 +1,12 @@
 //! Gives restored profiles the opt-outs that the suppression list has under their ids. The list already stops their
-//! messages, but rules, inboxes, merges and new addresses read the profile.
+//! messages, but rules, inboxes and new addresses read the profile. It also clears the notes of lifted bounces.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::profile::StatedFact;
-use baton_model::suppression::SuppressionRecord;
+use baton_model::permission::{CustomerRecipient, PreferenceStatement};
+use baton_model::profile::{Profile, StatedFact};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_ports::events::IngestEvent;
@@ -44,37 +45,36 @@ impl CustomerService {
             let ids = served.scan(move |records| erasures::customer_ids(records, after.as_ref(), PAGE)).await?;
             let Some(last) = ids.last() else { return Ok(()) };
             after = Some(last.clone());
-            let listed = self.list.records_of_ids(ids).await.map_err(ClusterError::from)?;
-            let events = served.read(move |records| {
-                let mut events = Vec::new();
-                for (id, record) in listed {
-                    match missing_opt_outs(records, &id, &record) {
-                        // An unreadable customer gets no messages, and must not hold up the others.
-                        Err(ReadRowError::Row { .. }) => {}
-                        missing => events.extend(missing?),
-                    }
-                }
-                Ok(events)
-            });
-            self.ingest_anywhere(events.await?).await?;
+            let mut listed =
+                BTreeMap::from_iter(self.list.records_of_ids(ids.clone()).await.map_err(ClusterError::from)?);
+            let mut events = Vec::new();
+            for (id, profile) in served.scan(move |records| read_profiles(records, ids)).await? {
+                let listed = listed.remove(&id).unwrap_or_default();
+                events.extend(listed.opt_outs_missing_in(&profile).map(|opt_out| to_event(&id, opt_out)));
+                let cleared = self.list.clear_lifted_notes(CustomerRecipient { id: &id, profile: &profile });
+                cleared.await.map_err(ClusterError::from)?;
+            }
+            self.ingest_anywhere(events).await?;
         }
     }
 }
 
-fn missing_opt_outs(
-    records: &dyn Records,
-    id: &CustomerId,
-    listed: &SuppressionRecord,
-) -> Result<Vec<IngestEvent>, ReadRowError> {
-    // The merge has given them to the primary.
-    if identity_of(records, id)?.seal.is_some() {
-        return Ok(Vec::new());
+/// Leaves out aliases, whose merge has given their opt-outs to the primary.
+fn read_profiles(records: &dyn Records, ids: Vec<CustomerId>) -> Result<Vec<(CustomerId, Profile)>, ReadRowError> {
+    let read = |id: &CustomerId| identity_of(records, id)?.seal.is_none().then(|| profile_of(records, id)).transpose();
+    let mut profiles = Vec::new();
+    for id in ids {
+        match read(&id) {
+            // An unreadable customer gets no messages, and must not hold up the others.
+            Err(ReadRowError::Row { .. }) => {}
+            profile => profiles.extend(profile?.map(|profile| (id, profile))),
+        }
     }
-    let profile = profile_of(records, id)?;
-    let event = |opt_out: StatedFact<_>| {
-        // The source becomes part of the event's id.
-        let source = format!("{}, {}", opt_out.source, opt_out.at);
-        IngestEvent { customer: id.clone(), event: opt_out_event(&StatedFact { source, ..opt_out }) }
-    };
-    Ok(listed.opt_outs_missing_in(&profile).map(event).collect())
+    Ok(profiles)
+}
+
+fn to_event(id: &CustomerId, opt_out: PreferenceStatement) -> IngestEvent {
+    // The source becomes part of the event's id.
+    let source = format!("{}, {}", opt_out.source, opt_out.at);
+    IngestEvent { customer: id.clone(), event: opt_out_event(&StatedFact { source, ..opt_out }) }
 }

@@ -55,8 +55,8 @@ impl SuppressionList {
     }
 
     /// Clears the bounces and complaints that a profile notes although the list has lifted them. A lift does not reach
-    /// a customer who has another address at the time, or whose report arrives later.
-    pub(super) async fn clear_lifted_notes(&self, customer: CustomerRecipient<'_>) -> Result<(), SuppressionError> {
+    /// a customer who has another address at the time, whose report arrives later, or whose profile is in a backup.
+    pub async fn clear_lifted_notes(&self, customer: CustomerRecipient<'_>) -> Result<(), SuppressionError> {
         let Some(noted_at) = customer.profile.suppressed.values().map(|note| note.at).min() else { return Ok(()) };
         for channel in SHARED_KINDS.map(Channel::placeholder) {
             let Some(DestinationAddress { address, .. }) = self.destination_of(&channel, customer.profile) else {
