@@ -1,6 +1,7 @@
 //! Reports that put an address on the suppression list: bounces, complaints and unsubscribes. No decision of the
 //! customer is needed.
 
+use baton_control::suppression::StatingCustomer;
 use baton_customer::HistoryInput;
 use baton_governance::Provenance;
 use baton_model::address::AddressHash;
@@ -113,6 +114,14 @@ impl MessageService {
         };
         self.list.write_statements(vec![statement]).await.map_err(unavailable)?;
         Ok(Some(scope))
+    }
+
+    /// Lists what a report has unsubscribed the customer from for their ids and their other addresses.
+    pub(super) async fn list_own_opt_outs(&self, id: &CustomerId) -> Result<(), QueryError> {
+        let name = id.clone();
+        let customer = self.customers.read(id, move |records| StatingCustomer::read(records, name)).await?;
+        let listed = Box::pin(self.list.list_opt_outs(vec![customer])).await;
+        listed.map_err(|error| QueryError::unavailable(self.customers.shard_of(id), error))
     }
 
     /// Lists the addresses of a report whose message was erased with its customer. For any other customer, returns

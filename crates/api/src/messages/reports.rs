@@ -138,6 +138,9 @@ impl MessageService {
         let spares_profile = is_suspected || is_channel_choice;
         let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile };
         self.customers.execute(customer, command).await?;
+        if ends_subscription && report.origin.stored_choice.is_none() {
+            self.list_own_opt_outs(&report.customer).await?;
+        }
         if is_lost_probe && record.kind.category != Category::Marketing {
             self.resend_probe(known, record).await?;
         }
