@@ -1,5 +1,5 @@
-//! Limits the size of a record of the suppression list. Whatever a limit leaves out, no message that the record has
-//! stopped becomes permitted, neither at the address nor for its earlier holders.
+//! Limits the size of a record of the suppression list. No limit permits a message that the record has stopped at its
+//! address.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,8 +12,8 @@ pub(super) const ENTRIES_MAX: usize = 256;
 /// How many statements a record keeps beyond those that its entries need. Above that, it is shortened.
 pub(super) const HISTORY_MAX: usize = 64;
 
-/// What an entry without authors can need: two opt-outs, two from tombstones, a lift and an annulment.
-pub(super) const STATEMENTS_PER_ENTRY: usize = 6;
+/// What an entry without authors can need: a lift, an annulment, and four opt-outs of each of the two kinds.
+pub(super) const STATEMENTS_PER_ENTRY: usize = 10;
 
 impl SuppressionRecord {
     /// Returns whether a statement is to be stored. It may get a wider scope.
@@ -33,8 +33,8 @@ impl SuppressionRecord {
         true
     }
 
-    /// Shortens a long history. If dozens of customers share the address, its opt-outs also lose their authors, so that
-    /// only a proven holder or an operator can lift them.
+    /// Shortens a long history. If dozens of customers have opted out, the record also forgets who they were and which
+    /// of them have opted in again. Only a proven holder or an operator can then lift their opt-outs.
     pub(super) fn shorten(&mut self) {
         if self.is_too_long() {
             self.drop_superseded();
@@ -46,23 +46,28 @@ impl SuppressionRecord {
         }
     }
 
-    /// Keeps the last statement of each kind and author, which decide what is active. It also keeps the first opt-out,
-    /// which then stands for all that earlier holders of the address have made.
-    fn drop_superseded(&mut self) {
-        let mut ends = BTreeMap::new();
-        for (index, statement) in self.statements.iter().enumerate() {
-            let StoredStatement { kind, author, .. } = *statement;
-            if kind == StatementKind::Annulment {
-                ends.retain(|(subject, _, _), _| *subject != statement.subject());
-            }
-            let [first, last] = ends.entry((statement.subject(), kind, author)).or_insert([index; 2]);
-            *last = index;
-            if kind == StatementKind::Lift {
-                *first = index;
-            }
+    /// Keeps the last statement of each kind and author, because those decide what is active. It also keeps the first
+    /// opt-out after each remaining lift, which then stands for all that earlier holders have made until the next one.
+    pub(super) fn drop_superseded(&mut self) {
+        let series = |it: &StoredStatement| (it.cause, it.scope.clone(), it.kind, it.author.map(|by| by.customer));
+        let last: BTreeMap<_, _> = self.statements.iter().map(series).zip(0..).collect();
+        let mut since_lift = BTreeSet::new();
+        let mut kept = Vec::<StoredStatement>::new();
+        for (index, statement) in std::mem::take(&mut self.statements).into_iter().enumerate() {
+            let is_last = last[&series(&statement)] == index;
+            let is_kept = match statement.kind {
+                StatementKind::OptOut | StatementKind::Retained => since_lift.insert(series(&statement)) || is_last,
+                StatementKind::Lift | StatementKind::Annulment => {
+                    since_lift.retain(|(cause, scope, ..)| !(is_last && statement.is_about(*cause, scope)));
+                    is_last
+                }
+                StatementKind::Attribution(_) => {
+                    kept.iter().any(|it| it.at == statement.at && it.subject() == statement.subject())
+                }
+            };
+            kept.extend(is_kept.then_some(statement));
         }
-        let kept: BTreeSet<usize> = ends.into_values().flatten().collect();
-        self.statements = kept.into_iter().map(|index| self.statements[index].clone()).collect();
+        self.statements = kept;
     }
 
     fn is_too_long(&self) -> bool {

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 
 use super::bounds::{ENTRIES_MAX, HISTORY_MAX, STATEMENTS_PER_ENTRY};
 use super::*;
+use crate::ids::EnrolmentId;
 use crate::permission::{
     ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, StatementBasis, may_contact,
 };
@@ -198,6 +199,8 @@ fn a_shortened_history_keeps_the_opt_out_of_an_earlier_holder_unless_it_was_annu
     let toggle = |number: usize| ["STOP", "START"][number % 2].to_owned();
     let record = long_history(&["a 5 STOP", "b 6 lift", "c 10 STOP", "d 30 START"], toggle);
     assert!(allowed_messages(&record, None).contains("news"));
+    let repeated = long_history(&["a 5 STOP", "b 6 START", "c 10 STOP"], |_| "STOP".to_owned());
+    assert_eq!(allowed_messages(&repeated.as_of(at(20)), None), "");
     for (second, is_stopped) in [(8, false), (20, true)] {
         assert_eq!(allowed_messages(&record.clone().as_of(at(second)), None).is_empty(), is_stopped, "{second}");
     }
@@ -209,6 +212,18 @@ fn an_older_copy_revives_nothing_in_a_shortened_history() {
         ["by ben", "undone-by ben"][number % 2].to_owned()
     });
     assert!(allowed_messages(&joined([record, record_after(&["a 10 by ada"])]), None).contains("news"));
+}
+
+#[test]
+fn a_customer_whom_many_journey_runs_have_opted_out_can_still_opt_in() {
+    let mut record = SuppressionRecord::default();
+    for run in 0..3 * HISTORY_MAX {
+        let author = OptOutAuthor::new(&"ada".parse().unwrap(), StatementBasis::Step(EnrolmentId(run as u128)));
+        for kind in [StatementKind::OptOut, StatementKind::Lift] {
+            record.add(StoredStatement::new(at(10), kind, SuppressionScope::Marketing, Some(author)));
+        }
+    }
+    assert!(allowed_messages(&record, None).contains("news"));
 }
 
 #[test]
@@ -271,6 +286,21 @@ proptest! {
         prop_assert_eq!(&joined([b, joined([c, a.clone()])]).entries, &expected);
         // An older copy adds nothing.
         prop_assert_eq!(joined([a.clone(), record_of(&common)]).entries, a.entries);
+    }
+
+    #[test]
+    fn shortening_changes_no_entry_and_releases_no_earlier_holder(histories in [history(), history(), history()]) {
+        let record = record_of(&histories.concat());
+        let mut short = record.clone();
+        short.drop_superseded();
+        let active = |record: &SuppressionRecord, second| -> BTreeSet<_> {
+            let entries = record.clone().as_of(at(second)).entries;
+            entries.into_iter().filter(|it| it.is_active).map(|it| (it.cause, it.scope)).collect()
+        };
+        prop_assert_eq!(active(&short, 200), active(&record, 200));
+        for second in [10, 20, 101, 103, 106, 110] {
+            prop_assert!(active(&short, second).is_superset(&active(&record, second)), "{second}");
+        }
     }
 
     #[test]
