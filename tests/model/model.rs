@@ -164,6 +164,10 @@ impl Model {
         let now = self.now();
         let absorbed = self.customer(secondary).clone();
         self.customer_mut(primary).absorb(absorbed, now);
+        // The primary becomes the author of the alias's entries at the addresses that it has, now or later.
+        for record in &mut self.list {
+            record.is_author_unclear |= record.entries.iter().any(|entry| entry.author == Some(secondary));
+        }
         for id in self.ids_of(secondary) {
             let customer = &mut self.customers[id as usize];
             *customer = Customer { state: State::Alias(primary), erased_at: customer.erased_at, ..Customer::default() };

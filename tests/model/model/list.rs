@@ -15,8 +15,8 @@ pub(crate) struct AddressRecord {
     pub(super) opt_ins: Vec<OptIn>,
     /// The customers' own opt-outs that were certainly listed, so that a lift ends them.
     pub(super) listed: Vec<OptOut>,
-    /// An entry without an author may have one.
-    is_author_unclear: bool,
+    /// An entry may have another author than the model knows.
+    pub(super) is_author_unclear: bool,
     /// The time of the last lift or START.
     pub(super) lifted_at: Option<Time>,
     /// Whether an erased customer has had the address.
