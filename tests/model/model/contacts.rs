@@ -4,7 +4,7 @@
 use super::customer::State;
 use super::statement::{Cause, Grant, Proof};
 use super::{Model, Truth, require};
-use crate::operation::{Id, Mailbox};
+use crate::operation::{Addresses, Id, Mailbox};
 
 impl Model {
     /// A row is skipped if several customers share its address, or if an erased one has had it and not returned. The
@@ -45,6 +45,8 @@ impl Model {
         } else {
             // What happens to the address of another account, or to that of an id that returns, is not documented.
             require(holders.iter().all(|id| !id.is_account()) && !self.has_former_holder(mailbox).is_possible())?;
+            // An unproven row is refused if a subscriber has its address.
+            require(holders.is_empty() || self.addresses == Addresses::Proven)?;
             if self.list(mailbox).is_erased.is_possible() {
                 let is_skipped = self.list(mailbox).is_erased.is_certain() && holders.is_empty();
                 return require(is_skipped && customer.erased_at.is_none());
