@@ -128,10 +128,11 @@ impl Model {
             let newer = lost.customer(id);
             for opt_out in &newer.opt_outs {
                 let holds = Truth::certain_if(opt_out.step > since && newer.is_bound_by(opt_out).is_certain());
-                // Without a profile, it stays with the id, and may not reach the addresses that the id gets later.
-                let has_profile = opt_out.is_event || self.customer(id).state != State::Lost;
-                let opt_out =
-                    opt_out.holding(holds & Truth::certain_if(has_profile && opt_out.cause != Cause::Inherited));
+                // An opt-out that no event replays stays with the ids that the customer had when they made it. If
+                // the backup lacks their profile, it may not reach their later addresses.
+                let is_same_customer = self.customer(id).state != State::Lost && lost.primary(id) == self.primary(id);
+                let is_restored = (opt_out.is_event || is_same_customer) && opt_out.cause != Cause::Inherited;
+                let opt_out = opt_out.holding(holds & Truth::certain_if(is_restored));
                 // The consent that it withdrew may have been lost.
                 let opt_out = OptOut { is_unticked: Truth::Maybe, ..opt_out };
                 self.customer_mut(id).receive(opt_out.through("a restore"), now);
