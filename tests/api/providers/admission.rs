@@ -95,7 +95,10 @@ async fn a_run_of_refusals_shows_in_health_until_a_message_is_accepted() {
         fixture.add_customer(&format!("c{number}"), twilio, &json!({})).await;
         assert_eq!(fixture.send(&format!("c{number}"), "twilio").await.state, "failed");
     }
-    let output = eventually("health complains", async || fixture.operator.try_run("cluster health").await.err()).await;
+    // The refusals also pause the journey. Only a later message counts as a probe, and ends the pause.
+    let shows_pause =
+        async || fixture.operator.try_run("cluster health").await.err().filter(|it| it.contains("paused"));
+    let output = eventually("the journey is paused", shows_pause).await;
     assert!(output.contains("twilio has refused 10 messages in a row"), "{output}");
     fixture.wait_for_metric(r#"baton_provider_refusals_in_a_row{provider="twilio"} 10"#).await;
     assert_eq!(state_and_reason(&fixture.send("c0", "twilio").await), "accepted");
