@@ -231,7 +231,7 @@ fn check_subscription(
         }
         // An erasure preserved this opt-out from an entry of the suppression list, so lifting that entry also ends it.
         if *id == channel.kind.all_topics()
-            && !suppressions.may_be_lifted_since(opt_out.at)
+            && !suppressions.may_have_lifted(opt_out.at)
             && !profile.opt_in(topic, channel.kind).is_some_and(|opt_in| opt_in.reverses(opt_out))
         {
             return Some(Err(format!("unsubscribed from all topics on `{}`", channel.id)));

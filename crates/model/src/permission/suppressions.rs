@@ -52,16 +52,17 @@ impl RecipientSuppressions {
         completed
     }
 
-    /// Returns whether the address's opt-out from all topics can have been lifted since an instant.
-    pub(super) fn may_be_lifted_since(&self, at: Timestamp) -> bool {
-        let mut lifted = self.own.iter().flat_map(|record| &record.entries).filter(|entry| !entry.is_active);
-        self.is_unread
-            || lifted.any(|entry| {
-                entry.at >= at
-                    && entry.cause != SuppressionCause::Bounce
-                    && entry.scope.is_general()
-                    && entry.author.is_none()
-            })
+    /// Returns whether the address can have had an opt-out from all topics with this time, which has been lifted.
+    pub(super) fn may_have_lifted(&self, made_at: Timestamp) -> bool {
+        let has_lifted = |record: &SuppressionRecord, entry: &SuppressionEntry| {
+            !entry.is_active
+                && entry.at >= made_at
+                && entry.cause != SuppressionCause::Bounce
+                && entry.scope.is_general()
+                && entry.author.is_none()
+                && record.may_have_had(entry, made_at)
+        };
+        self.is_unread || self.own.iter().any(|record| record.entries.iter().any(|entry| has_lifted(record, entry)))
     }
 
     /// Returns the active entries that follow the person to another address.

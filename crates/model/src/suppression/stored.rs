@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{OptOutAuthor, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope};
+use crate::time::CLOCK_SKEW_MAX;
 
 /// A statement about one cause and scope.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,6 +96,21 @@ impl SuppressionRecord {
             }
         }
         self.extend(Vec::new());
+    }
+
+    /// Returns whether an entry can have had an opt-out with about this time. A lifted entry from before data format 11
+    /// may have kept none of its opt-outs, and an erasure may have listed the opt-out with a later time.
+    pub(crate) fn may_have_had(&self, entry: &SuppressionEntry, made_at: Timestamp) -> bool {
+        let mut opt_outs = self
+            .statements
+            .iter()
+            .filter(|it| it.is_about(entry.cause, &entry.scope) && it.kind.is_opt_out())
+            .peekable();
+        opt_outs.peek().is_none()
+            || opt_outs.any(|opt_out| {
+                opt_out.at.duration_since(made_at).abs() <= CLOCK_SKEW_MAX
+                    || (opt_out.kind == StatementKind::Retained && opt_out.at >= made_at)
+            })
     }
 
     /// Adds a statement that has just arrived. Returns whether its entry became active or was lifted.
