@@ -125,11 +125,19 @@ fn inherited(
     });
     if is_visitor && !is_proven {
         statement.authority = StatementBasis::Visitor;
-    } else if statement.authority == StatementBasis::Live && turn.state.profile.has_opted_out(&statement.value) {
+    } else if statement.authority == StatementBasis::Live && may_tie(turn, &statement) {
         // The events of two ids have no common order of arrival, so only a later date can reverse the opt-out.
         statement.authority = StatementBasis::Dated;
     }
     (!is_for_other).then_some(statement)
+}
+
+/// Whether the primary can have made the opposite of an opt-in at the same time. Any other opt-in must stay live, so
+/// that it yields to an opt-out that arrives late.
+fn may_tie(turn: &Turn<'_>, opt_in: &PreferenceStatement) -> bool {
+    let ours = &turn.state.profile;
+    ours.has_opted_out(&opt_in.value)
+        && (!turn.supports(DataFormat::NO_LOST_OPT_OUTS) || ours.opt_outs().any(|(_, at)| at == opt_in.at))
 }
 
 /// Merges the secondary's traits, and returns how many did not fit.
