@@ -15,7 +15,7 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::{Consent, Profile, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::{Customer, empty_decision};
 use crate::{
@@ -23,6 +23,10 @@ use crate::{
     Decision, DecisionEnvironment, Enrolment, Enrolments, EventRejection, IngestVerdict, MergeClaim, MergeStep,
     PermitResponse, SegmentMemberChange, SetChange, TimerChange, invariants, profile,
 };
+
+/// The id of a pending sign-up is used for one day. Only an erasure on that day needs a tombstone, so that a further
+/// confirmation gets a new id and is not taken for a duplicate.
+const SIGN_UP_ID_LIFETIME: SignedDuration = SignedDuration::from_hours(24);
 
 /// Why a customer has no state.
 #[derive(Debug, Clone)]
@@ -142,11 +146,12 @@ impl Customer {
 
     fn erase(&mut self, mut tombstone: Tombstone, environment: &DecisionEnvironment<'_>) -> Decision {
         let state = std::mem::take(&mut self.state);
-        // The id of a pending sign-up is never used again, so its expiry needs no tombstone.
+        let runs = RetainedState { runs_floor: state.enrolments.highest_run(), ..RetainedState::default() };
         if !self.id.is_sign_up() {
-            tombstone
-                .kept
-                .add(&RetainedState { runs_floor: state.enrolments.highest_run(), ..opt_outs(&state.profile) });
+            tombstone.kept.add(&runs);
+            tombstone.kept.add(&opt_outs(&state.profile));
+        } else if environment.at.duration_since(state.head.last_active()) < SIGN_UP_ID_LIFETIME {
+            tombstone.kept.add(&runs);
         }
         if let Some(handover) = state.identity.handover() {
             tombstone.kept.add(&opt_outs(&handover.profile));
