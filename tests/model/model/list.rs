@@ -28,8 +28,8 @@ impl AddressRecord {
     /// found no entry to lift counts only while its author stays at the address.
     pub(super) fn is_active(&self, entry: &OptOut) -> Truth {
         let lifts = |opt_in: &OptIn| {
-            // Only the profile has such a double opt-in, and a later opt-in replaces it there.
-            let is_unlisted = matches!(opt_in.proof, Proof::DoubleOptIn(_)) && opt_in.step < entry.step;
+            // Only the profile has such an opt-in, where another one or an erasure can remove it.
+            let is_unlisted = opt_in.step < entry.step;
             entry.is_reversed_by(&[*opt_in])
                 & (opt_in.is_proven | self.is_own(entry, opt_in.author))
                 & Truth::certain_if(entry.listed_in <= Some(opt_in.step) && !is_unlisted)
