@@ -141,9 +141,10 @@ pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
         profile.reduce_to_format_10();
     }
     crate::merge::subscribers::observe_profile(turn, &mut profile);
+    let format = turn.environment.settings.format;
     let before = &turn.state.profile;
     profile.keep_address_times(before);
-    addresses::apply_changes(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
+    addresses::apply_changes(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy, format);
     addresses::remember_former(before, &mut profile, &turn.current.taxonomy, turn.at);
     // The suppression list may have lifted a bounce or a complaint before the profile got its note.
     let has_new_note = profile.suppressed.keys().any(|channel| !before.suppressed.contains_key(channel));

@@ -92,3 +92,28 @@ async fn a_refused_channel_leads_to_the_next_one_that_is_permitted() {
     let audience = shop.operator.run("journey audience either send").await;
     assert!(audience.contains("unsubscribed"), "{audience}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_list_decides_about_a_bounced_address_that_a_customer_returns_to() {
+    let shop = RecipientFixture::start("").await;
+    for (customer, is_reported_late, is_lifted) in
+        [("ada", false, true), ("ben", true, true), ("cem", false, false), ("dan", true, false)]
+    {
+        shop.join(customer).await;
+        let first = shop.trigger(customer, "receipt-email").await.remove(0);
+        let report = format!("message report {customer} {} bounced", first.id);
+        if !is_reported_late {
+            shop.operator.run(&report).await;
+        }
+        shop.ingest([traits(customer, &json!({"email": format!("{customer}@elsewhere.example")}))]).await;
+        if is_reported_late {
+            shop.operator.run(&report).await;
+        }
+        if is_lifted {
+            shop.operator.run(&format!("suppression lift {} --reason repaired", first.to)).await;
+        }
+        let order = event(customer, "receipt-email", &json!({"mark": customer}));
+        shop.ingest([with_traits(order, &json!({"email": first.to}))]).await;
+        assert_eq!(shop.received(customer, customer).await.len(), usize::from(is_lifted), "{customer}");
+    }
+}

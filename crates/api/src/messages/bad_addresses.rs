@@ -69,7 +69,12 @@ impl MessageService {
         let written = match (rendered, current, send.went_to) {
             (Some(inputs), ..) => Some(inputs.address),
             _ if !send.kind.is_to_customer() => None,
-            (None, None, Some(went_to)) => self.former_address(&report.customer, channel.clone(), went_to).await?,
+            (None, None, Some(went_to)) => {
+                match profile.former_addresses.iter().find(|former| AddressHash::new(&former.address) == went_to) {
+                    Some(former) => Some(former.address.clone()),
+                    None => self.former_address(&report.customer, channel.clone(), went_to).await?,
+                }
+            }
             (None, current, _) => current.map(Into::into),
         };
         match written.and_then(|written| self.list.destination(channel.kind, &written, &traits)) {
@@ -190,7 +195,7 @@ impl MessageService {
         report.origin.recipients.iter().filter(|written| written.contains('@')).filter_map(statement).collect()
     }
 
-    /// Searches the customer's events for an address that has since changed, of which the send keeps only a hash.
+    /// Searches the customer's events for an address that the profile has forgotten. The send keeps only its hash.
     async fn former_address(
         &self,
         customer: &CustomerId,

@@ -21,7 +21,7 @@ use super::note_outcome;
 use crate::phases::goals::NewStatuses;
 use crate::phases::{fire_timers, goals, pass};
 use crate::profile;
-use crate::profile::addresses::{UNREGISTERED, address_hash, bar};
+use crate::profile::addresses::{UNREGISTERED, address_hash, bar, is_barrable};
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
 use crate::{AnalyticsState, CommandResponse, HistoryInput};
@@ -223,12 +223,11 @@ fn suppress_address(turn: &mut Turn<'_>, send: &OutboundMessage, change: &Status
     }
     let is_affected = |other: &&Channel| other.id == channel.id || (all_channels_of_kind && other.kind == channel.kind);
     for channel in current.taxonomy.channels.values().filter(is_affected) {
-        let channel = channel.id.clone();
         let stated = stated.clone();
-        if is_unregistered || current_address != Some(address) {
-            bar(&mut profile, BlockedAddress { channel, address, stated });
-        } else {
-            profile::insert_if_newer(&mut profile.suppressed, channel, stated);
+        if !is_unregistered && current_address == Some(address) {
+            profile::insert_if_newer(&mut profile.suppressed, channel.id.clone(), stated);
+        } else if is_barrable(channel, turn.environment.settings.format) {
+            bar(&mut profile, BlockedAddress { channel: channel.id.clone(), address, stated });
         }
     }
     profile::replace(turn, profile);

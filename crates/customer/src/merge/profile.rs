@@ -22,7 +22,7 @@ use baton_model::value::{Fields, Value, weight};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::EventRejection;
-use crate::profile::addresses::{UNREGISTERED, address_hash, bar, remember_former};
+use crate::profile::addresses::{UNREGISTERED, address_hash, bar, is_barrable, remember_former};
 use crate::profile::{self, EventTimes, device};
 use crate::provenance::{is_same_address, is_same_person};
 use crate::turn::Turn;
@@ -69,7 +69,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     profile::replace(turn, merged);
 
     let mut merged = Profile::clone(&turn.state.profile);
-    merge_bounces(&mut merged, theirs, &current.taxonomy);
+    merge_bounces(&mut merged, theirs, &current.taxonomy, turn.environment.settings.format);
     profile::replace(turn, merged);
 }
 
@@ -224,7 +224,7 @@ fn merge_last_seen(merged: &mut Profile, theirs: &Profile) {
 }
 
 /// Bounces and complaints stay with their address, whether or not the merged profile uses it.
-fn merge_bounces(merged: &mut Profile, theirs: &Profile, taxonomy: &Taxonomy) {
+fn merge_bounces(merged: &mut Profile, theirs: &Profile, taxonomy: &Taxonomy, format: DataFormat) {
     let address_of = |profile: &Profile, channel: &ChannelId| address_hash(taxonomy.channels.get(channel)?, profile);
     let current = theirs.suppressed.iter().filter_map(|(channel, stated)| {
         Some(BlockedAddress { channel: channel.clone(), address: address_of(theirs, channel)?, stated: stated.clone() })
@@ -236,7 +236,9 @@ fn merge_bounces(merged: &mut Profile, theirs: &Profile, taxonomy: &Taxonomy) {
             }
         } else if address_of(merged, &barred.channel) == Some(barred.address) {
             profile::insert_if_newer(&mut merged.suppressed, barred.channel, barred.stated);
-        } else {
+        } else if theirs.barred.contains(&barred)
+            || taxonomy.channels.get(&barred.channel).is_some_and(|channel| is_barrable(channel, format))
+        {
             bar(merged, barred);
         }
     }

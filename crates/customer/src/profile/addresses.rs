@@ -1,16 +1,17 @@
 //! Keeps bounces, complaints and sent messages tied to their address when the customer's address changes.
 //!
-//! For the current address, a suppression is stored by channel, and sends store no address. After a change, the
-//! suppression moves to the *barred* list, and both record a hash of the old address. If that address returns, so does
-//! its suppression.
+//! For the current address, a suppression is stored by channel, and sends store no address. After a change, the sends
+//! record a hash of the old address. The suppression list keeps that address's suppression. For the other types of
+//! channel it moves to the *barred* list, and returns if the address does.
 
 use std::sync::Arc;
 
 use baton_governance::SendLedger;
 use baton_governance::destination::stated_country;
 use baton_model::address::AddressHash;
+use baton_model::format::DataFormat;
 use baton_model::profile::{BlockedAddress, FormerAddress, Profile};
-use baton_model::suppression::LIFTED_CHANNELS;
+use baton_model::suppression::{LIFTED_CHANNELS, SUPPRESSIBLE_KINDS};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
@@ -26,7 +27,13 @@ const BARRED_MAX: usize = 20;
 
 /// Moves suppressions and records the old address on sends, for each channel whose address differs between `before` and
 /// `after`.
-pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut Arc<SendLedger>, taxonomy: &Taxonomy) {
+pub(super) fn apply_changes(
+    before: &Profile,
+    after: &mut Profile,
+    ledger: &mut Arc<SendLedger>,
+    taxonomy: &Taxonomy,
+    format: DataFormat,
+) {
     for channel in taxonomy.channels.values() {
         if channel.address(before) == channel.address(after) {
             continue;
@@ -38,7 +45,7 @@ pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut 
         }
         let stated = after.suppressed.remove(&channel.id);
         if let Some(old) = old {
-            if let Some(stated) = stated {
+            if let Some(stated) = stated.filter(|_| is_barrable(channel, format)) {
                 bar(after, BlockedAddress { channel: channel.id.clone(), address: old, stated });
             }
             if ledger.sends().any_lacks_address(&channel.id) {
@@ -84,6 +91,12 @@ pub(super) fn lift(profile: &mut Profile, properties: &EncodedFields, at: Timest
 /// Returns the hash of the customer's address on a channel.
 pub(crate) fn address_hash(channel: &Channel, profile: &Profile) -> Option<AddressHash> {
     channel.address(profile).as_deref().map(AddressHash::new)
+}
+
+/// Whether a profile keeps the suppression of an address that it has given up. A lift in the suppression list could not
+/// reach such a copy, which would stop messages when the address returns.
+pub(crate) fn is_barrable(channel: &Channel, format: DataFormat) -> bool {
+    format < DataFormat::LISTED_OPT_OUTS || !SUPPRESSIBLE_KINDS.contains(&channel.kind)
 }
 
 /// Bars an address that the customer does not currently have, unless it has a newer entry.

@@ -1,5 +1,5 @@
 //! Tests that a bounce or a complaint stays with its address. A channel is no longer suppressed after the customer's
-//! address changes, but the profile remembers the old address in case they change back.
+//! address changes. In data format 10, the profile remembers the old address in case they change back.
 
 use baton_model::profile::StatedFact;
 use baton_model::taxonomy::ChannelKind;
@@ -35,7 +35,7 @@ fn with_trait(before: &Profile, name: &str, value: Option<&str>) -> Profile {
         Some(value) => after.traits.insert(name.to_owned(), Value::from(value)),
         None => after.traits.remove(name),
     };
-    apply_changes(before, &mut after, &mut Arc::default(), &taxonomy());
+    apply_changes(before, &mut after, &mut Arc::default(), &taxonomy(), DataFormat::OLDEST);
     after
 }
 
