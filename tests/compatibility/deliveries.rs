@@ -23,15 +23,22 @@ fn outcomes_and_queued_enrolments_are_counted_in_golden_bytes() {
 }
 
 #[test]
-fn suspected_bounce_matches_golden_bytes() {
-    let input =
-        HistoryInput::SuspectedBounce { send: RELEASED, reported_at: Timestamp::UNIX_EPOCH, detail: "550".to_owned() };
-    let row = HistoryRow { input, ..attempt_without_provider() };
-    let written = added(|decision| decision.history = vec![row.clone()]);
-    assert_eq!(written, golden("suspected-bounce-1.txt", &written));
-    let directory = tempfile::tempdir().unwrap();
-    let keyspace = stored(&directory, "suspected-bounce-1.txt");
-    assert_eq!(records::inputs(keyspace.as_ref(), full_customer().0.id(), u64::MAX, usize::MAX).unwrap(), [row]);
+fn reports_that_spare_the_profile_match_golden_bytes() {
+    let reported_at = Timestamp::UNIX_EPOCH;
+    for (input, file) in [
+        (
+            HistoryInput::SuspectedBounce { send: RELEASED, reported_at, detail: "550".to_owned() },
+            "suspected-bounce-1.txt",
+        ),
+        (HistoryInput::ChannelLeft { send: RELEASED, reported_at, detail: "page".to_owned() }, "channel-left-1.txt"),
+    ] {
+        let row = HistoryRow { input, ..attempt_without_provider() };
+        let written = added(|decision| decision.history = vec![row.clone()]);
+        assert_eq!(written, golden(file, &written));
+        let directory = tempfile::tempdir().unwrap();
+        let keyspace = stored(&directory, file);
+        assert_eq!(records::inputs(keyspace.as_ref(), full_customer().0.id(), u64::MAX, usize::MAX).unwrap(), [row]);
+    }
 }
 
 #[test]

@@ -99,6 +99,15 @@ pub enum HistoryInput {
         /// The mail server's explanation.
         detail: String,
     },
+    /// The recipient has used a message's link to leave its topic on one type of channel.
+    ChannelLeft {
+        /// The send.
+        send: SendId,
+        /// When they made that choice.
+        reported_at: Timestamp,
+        /// The description of the choice.
+        detail: String,
+    },
     /// Any other delivery report arrived, such as a bounce or a click.
     Report {
         /// The send.
@@ -233,6 +242,9 @@ impl HistoryRow {
                 HistoryInput::SuspectedBounce { send, reported_at, detail } => {
                     (*send, MessageStatus::Bounced, *reported_at, detail)
                 }
+                HistoryInput::ChannelLeft { send, reported_at, detail } => {
+                    (*send, MessageStatus::Unsubscribed, *reported_at, detail)
+                }
                 HistoryInput::Outcome { send, outcome: AttemptOutcome::Refused(reason) }
                 | HistoryInput::Attempted {
                     send, outcome: AttemptOutcome::Refused(reason), only_noted: false, ..
@@ -255,6 +267,7 @@ impl HistoryInput {
             | Self::Attempted { send, .. }
             | Self::Report { send, .. }
             | Self::SuspectedBounce { send, .. }
+            | Self::ChannelLeft { send, .. }
             | Self::Redelivered { send, .. }
             | Self::Resent { send, .. }
             | Self::Overdue { send, .. } => Some(*send),

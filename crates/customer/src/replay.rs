@@ -22,8 +22,8 @@ use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::send::MessageStatus;
-use baton_model::suppression::BY_CHANNEL_CHOICE;
 use baton_model::text_id::CustomerId;
+use baton_model::tracking::StoredChoice;
 use baton_model::value::Fields;
 use jiff::{SignedDuration, Timestamp};
 
@@ -247,9 +247,13 @@ impl HistoryReplayer {
                 self.outcome_command(send, outcome, provider_reply, only_noted)
             }
             HistoryInput::Report { send, status, reported_at, detail } => {
-                // The history has only the detail of a choice about one type of channel.
-                let spares_profile = status == MessageStatus::Unsubscribed && detail == BY_CHANNEL_CHOICE;
+                let spares_profile = format < Some(DataFormat::ORIGINS)
+                    && status == MessageStatus::Unsubscribed
+                    && StoredChoice::before_format_11(&detail) == Some(StoredChoice::Channel);
                 report(send, status, reported_at, detail, spares_profile)
+            }
+            HistoryInput::ChannelLeft { send, reported_at, detail } => {
+                report(send, MessageStatus::Unsubscribed, reported_at, detail, true)
             }
             HistoryInput::SuspectedBounce { send, reported_at, detail } => {
                 report(send, MessageStatus::Bounced, reported_at, detail, true)

@@ -126,6 +126,9 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         HistoryInput::SuspectedBounce { send, .. } => {
             routine_entry(format!("{send} was reported as bounced, and its address may not exist"))
         }
+        HistoryInput::ChannelLeft { send, .. } => {
+            routine_entry(format!("{send} was reported as unsubscribed, on its type of channel only"))
+        }
         HistoryInput::Report { send, status, detail, .. } => {
             let mark = MACHINE_MARKS.iter().map(|(_, mark)| *mark).find(|mark| detail.ends_with(mark));
             routine_entry(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))

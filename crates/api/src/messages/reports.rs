@@ -7,7 +7,7 @@ use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{Category, MessageStatus, OutboundMessage, SendState};
-use baton_model::suppression::{BY_CHANNEL_CHOICE, SuppressionScope};
+use baton_model::suppression::SuppressionScope;
 use baton_model::text_id::CustomerId;
 use baton_model::tracking::{OpenedBy, ReportOrigin, StoredChoice, has_machine_mark, link_name};
 use baton_ports::errors::QueryError;
@@ -66,12 +66,6 @@ impl MessageService {
             report.origin.stored_choice = StoredChoice::before_format_11(&report.detail);
         }
         report.origin.stored_choice.take_if(|_| report.status != MessageStatus::Unsubscribed);
-        // The history stores a choice about one type of channel as this detail, so no other report may have it.
-        if report.origin.stored_choice == Some(StoredChoice::Channel) {
-            BY_CHANNEL_CHOICE.clone_into(&mut report.detail);
-        } else if report.detail == BY_CHANNEL_CHOICE {
-            report.detail.insert_str(0, "reported: ");
-        }
         let known = match self.customers.customer(&report.customer).await {
             Err(missing @ QueryError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
             known => known?,

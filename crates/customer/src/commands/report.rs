@@ -6,6 +6,7 @@ use std::sync::Arc;
 use baton_governance::AttemptOutcome;
 use baton_model::address::AddressHash;
 use baton_model::decision::DecisionCause;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::permission::Preference;
 use baton_model::profile::{BlockedAddress, FormerAddress, Profile, StatedFact, Subscription};
@@ -57,6 +58,9 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let spares_profile = report.spares_profile;
     let input = match status {
         MessageStatus::Bounced if spares_profile => HistoryInput::SuspectedBounce { send, reported_at: at, detail },
+        MessageStatus::Unsubscribed if spares_profile && turn.supports(DataFormat::ORIGINS) => {
+            HistoryInput::ChannelLeft { send, reported_at: at, detail }
+        }
         _ => HistoryInput::Report { send, status, reported_at: at, detail },
     };
     turn.open_input(DecisionCause::Outcome(send), input);

@@ -37,6 +37,7 @@ impl RecordedHistory {
                 | HistoryInput::Attempted { send, .. }
                 | HistoryInput::Report { send, .. }
                 | HistoryInput::SuspectedBounce { send, .. }
+                | HistoryInput::ChannelLeft { send, .. }
                 | HistoryInput::Redelivered { send, .. }
                 | HistoryInput::Overdue { send, .. } => *send = renamed(*send),
                 // The id of a retry follows from the id that it replaces.

@@ -42,7 +42,9 @@ pub(super) fn count_changes(
         .iter()
         .filter_map(|record| if let DecisionOutcome::Send { send, .. } = record.verdict { Some(send) } else { None });
     let reported = decision.history.iter().filter_map(|row| match row.input {
-        HistoryInput::Report { send, .. } | HistoryInput::SuspectedBounce { send, .. } => Some(send),
+        HistoryInput::Report { send, .. }
+        | HistoryInput::SuspectedBounce { send, .. }
+        | HistoryInput::ChannelLeft { send, .. } => Some(send),
         _ => None,
     });
     let retried = recorded.clone().filter_map(|send| after.ledger.replaced_by_retry(send));
