@@ -122,7 +122,11 @@ impl MessageService {
     }
 
     /// Lists what a report has unsubscribed the customer from for their ids and their other addresses.
-    pub(super) async fn list_own_opt_outs(&self, id: &CustomerId) -> Result<(), QueryError> {
+    pub(super) async fn list_own_opt_outs(&self, report: &OutcomeReport) -> Result<(), QueryError> {
+        if report.status != MessageStatus::Unsubscribed || report.origin.stored_choice.is_some() {
+            return Ok(());
+        }
+        let id = &report.customer;
         let name = id.clone();
         let customer = self.customers.read(id, move |records| StatingCustomer::read(records, name)).await?;
         let listed = Box::pin(self.list.list_opt_outs(vec![customer])).await;

@@ -103,7 +103,8 @@ impl MessageService {
             known.sections().ledger.sends().opened_by(&record) == Some(OpenedBy::Machine) && !has_machine_mark(&detail);
         let is_known = is_known && !(is_first_person && status != MessageStatus::Unsubscribed);
         if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed) {
-            return Ok(());
+            // The first report may have failed after its decision.
+            return self.list_own_opt_outs(&report).await;
         }
         let is_failure =
             matches!(status, MessageStatus::Undelivered | MessageStatus::Bounced | MessageStatus::Complained);
@@ -132,9 +133,7 @@ impl MessageService {
         let spares_profile = is_suspected || is_channel_choice;
         let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile };
         self.customers.execute(customer, command).await?;
-        if ends_subscription && report.origin.stored_choice.is_none() {
-            self.list_own_opt_outs(&report.customer).await?;
-        }
+        self.list_own_opt_outs(&report).await?;
         if is_lost_probe && record.kind.category != Category::Marketing {
             self.resend_probe(known, record).await?;
         }
