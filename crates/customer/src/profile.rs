@@ -18,7 +18,7 @@ pub(crate) mod ticket;
 
 use self::imported::ImportedConsent;
 use baton_model::customer_set::{GROUP_TRAIT, LISTS_TRAIT};
-use baton_model::event::{Event, EventKind, IMPORTED};
+use baton_model::event::{Event, EventKind, EventOrigin, IMPORTED};
 use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
 use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
@@ -90,7 +90,10 @@ pub(crate) fn after_event(
         if !is_backfill(event) {
             keep_order_of_arrival(profile, &mut statement);
         }
-        if matches!(&statement.value, Preference::Consent(id, Consent::Denied) if !profile.may_have_consented(id)) {
+        // Baton's own event repeats a withdrawal, whose consent a restore may have lost.
+        if matches!(&statement.value, Preference::Consent(id, Consent::Denied) if !profile.may_have_consented(id))
+            && event.origin() != EventOrigin::Baton
+        {
             statement.authority = StatementBasis::Unticked;
         }
         if let Some(consent) = consent::confirmed_with(&statement, &event.properties) {

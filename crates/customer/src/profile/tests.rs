@@ -1,7 +1,7 @@
 //! Tests how events update a customer's profile: traits, consents, subscriptions, tickets, time zone and devices. The
 //! helpers take the parts of an event as JSON.
 
-use baton_model::event::{Event, EventKind};
+use baton_model::event::{Event, EventKind, EventOrigin};
 use baton_model::profile::{Consent, Profile, Subscription};
 use baton_model::text_id::{EventName, MessageId, PurposeId, TopicId};
 use baton_model::value::Fields;
@@ -90,6 +90,17 @@ fn consents_and_subscriptions_are_recorded() {
     let consent = &profile.consents[&PurposeId::new("ads").unwrap()];
     assert_eq!((consent.value, consent.source.as_str()), (Consent::Granted, "form"));
     assert_eq!(profile.subscriptions[&TopicId::new("news").unwrap()].value, Subscription::Unsubscribed);
+}
+
+#[test]
+fn a_refusal_without_a_consent_is_a_withdrawal_only_if_baton_repeats_it() {
+    let purpose = PurposeId::new("ads").unwrap();
+    for (origin, is_withdrawal) in [(None, false), (Some(EventOrigin::Baton), true)] {
+        let refusal =
+            event(EventKind::Track, "Consent Changed", r#"{"purpose": "ads", "status": "denied"}"#, "{}", "{}");
+        let after = after_event(&Profile::default(), &Event { origin, ..refusal }, event_times(), &EventLog::default());
+        assert_eq!(after.unwrap().unwrap().may_have_consented(&purpose), is_withdrawal);
+    }
 }
 
 #[test]
