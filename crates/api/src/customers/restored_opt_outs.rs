@@ -66,7 +66,11 @@ fn read_profiles(records: &dyn Records, ids: Vec<CustomerId>) -> Result<Vec<(Cus
     for id in ids {
         match read(&id) {
             // An unreadable customer gets no messages, and must not hold up the others.
-            Err(ReadRowError::Row { .. }) => {}
+            Err(error @ ReadRowError::Row { .. }) => tracing::error!(
+                customer = %id.pseudonym(),
+                %error,
+                "cannot add the listed opt-outs to the restored profile of an unreadable customer"
+            ),
             profile => profiles.extend(profile?.map(|profile| (id, profile))),
         }
     }

@@ -10,6 +10,7 @@ use baton_model::erasure::RetainedState;
 use baton_model::format::DataFormat;
 use baton_model::identity::{IdentityStatus, MergeMode, VISITOR_PREFIX};
 use baton_model::profile::FormerAddress;
+use baton_model::reason::ReasonCode;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, PurposeId};
 use baton_model::value::Fields;
@@ -236,13 +237,21 @@ impl CustomerService {
         Ok(())
     }
 
-    /// Ingests events for customers of any shard, and fails if one must be repeated.
+    /// Ingests Baton's own events for customers of any shard, and fails if one must be repeated.
     pub(crate) async fn ingest_anywhere(&self, events: Vec<IngestEvent>) -> Result<(), RpcError> {
+        let customers: Vec<_> = events.iter().map(|event| event.customer.pseudonym()).collect();
         let router = EventRouter { local: self.events.clone(), forwarder: self.forwarder.for_new_call() };
         let outcomes =
             router.ingest(events, ParkedEventPolicy::Store, CallDeadline::after(INTERNAL_CALL_MAX)).await.results;
         if outcomes.iter().any(|outcome| matches!(outcome, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
             return Err(ClusterError::unavailable("a shard is busy, or its leader is changing").into());
+        }
+        for (customer, outcome) in customers.iter().zip(&outcomes) {
+            if let EventOutcome::Rejected { reason, .. } = outcome
+                && reason.code != ReasonCode::Erased
+            {
+                tracing::warn!(%customer, reason = reason.code.as_str(), "a customer has rejected an event from Baton");
+            }
         }
         Ok(())
     }
