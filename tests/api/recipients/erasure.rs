@@ -10,7 +10,7 @@ use serde_json::json;
 use tests::caller::TestCaller;
 use tests::forensics::files_with;
 
-use super::fixture::{RecipientFixture, consent, event, traits};
+use super::fixture::{RecipientFixture, consent, event, subscription, traits};
 use super::subscribers::FORM;
 
 const COPIES: &str = "---
@@ -192,6 +192,16 @@ async fn an_imported_opt_out_of_an_erased_person_applies_without_their_address()
     assert!(list.contains("ben@example.org") && !list.contains("ada@"), "{list}");
     shop.ingest([traits("crm-ada", &json!({"email": "ada@example.org"})), consent("crm-ada", "granted")]).await;
     assert!(shop.trigger("crm-ada", "offer-email").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_customer_whose_id_is_the_erased_address_is_named_and_gets_no_imported_row() {
+    let shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    shop.ingest([subscription("ada@example.org", "offers", "unsubscribed")]).await;
+    assert_eq!(shop.erase("ada").await.remaining_customers, ["ada@example.org"]);
+    let result = shop.import_subscriber("ada@example.org", "").await;
+    assert!(result["problem"].as_str().is_some_and(|problem| problem.contains("was erased")), "{result}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -328,12 +328,14 @@ impl ContactUpdate {
 
     /// Why a contact must be skipped. The row of an erased person creates no customer, and does not go to another one.
     fn obstacle(&self, listed: &RecipientSuppressions) -> Option<&'static str> {
+        // An opt-out or an import of old orders may have created the id, so only its address shows that the person is
+        // back.
+        let has_address = !self.traits.contains_key(self.contact.address.kind().name());
         let has_returned = if self.is_matched_by_address {
-            self.exists && self.customer.may_be_provisional() && !has_only_written(&self.profile)
+            has_address && self.customer.may_be_provisional() && !has_only_written(&self.profile)
         } else {
-            // An import of old orders may have created the id, so only its address shows that the person is back.
             // Unlike a row of an old file, a request to create the id is deliberate.
-            !self.traits.contains_key(self.contact.address.kind().name()) || self.contact.is_create_only
+            has_address || self.contact.is_create_only
         };
         if !has_returned && !self.was_erased && listed.own.iter().any(|record| record.is_erased) {
             Some(

@@ -49,7 +49,8 @@ impl CustomerService {
         let holders: Vec<_> =
             addresses.iter().zip(found).map(|(address, all)| narrow_to_subscriber(address, all)).collect();
         let ids = other_holders(customer, &holders);
-        response.remaining_customers = ids.iter().map(ToString::to_string).collect();
+        let remaining = ids.iter().cloned().chain(self.known_only_by(&emails).await?).filter(|id| id != customer);
+        response.remaining_customers = remaining.map(|id| id.to_string()).collect();
 
         let tombstone = self.tombstone_for_others(request, customer, by)?;
         if !request.dry_run && !self.list.has_authors() {
@@ -87,6 +88,13 @@ impl CustomerService {
             self.list.write(changes).await?;
         }
         Ok(())
+    }
+
+    /// Returns the customers who have one of these addresses as their id and none as a trait, so that no index has it.
+    async fn known_only_by(&self, emails: &[LookupAddress]) -> Result<Vec<CustomerId>, RpcError> {
+        let ids = emails.iter().filter_map(|email| CustomerId::new(email.as_str()).ok()).collect();
+        let customers = Box::pin(self.describe(ids)).await?;
+        Ok(customers.into_iter().filter(|it| it.email.is_none()).map(|it| it.id).collect())
     }
 
     /// The current and the former email addresses, in their canonical form.
