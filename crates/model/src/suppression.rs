@@ -270,6 +270,8 @@ pub struct SuppressionRecord {
     pub imports: Vec<ImportedEntry>,
     /// A customer with this address was erased, so an import does not make a new one from it.
     pub is_erased: bool,
+    /// Statements were dropped to limit its size, so an earlier opt-out may stand for later ones.
+    pub is_shortened: bool,
 }
 
 impl SuppressionRecord {
@@ -335,6 +337,7 @@ impl SuppressionRecord {
     pub fn merge(&mut self, other: Self) {
         self.merge_imports(&other);
         self.is_erased |= other.is_erased;
+        self.is_shortened |= other.is_shortened;
         self.address = self.address.take().max(other.address);
         for hash in other.seen {
             self.remember(hash);
@@ -367,7 +370,13 @@ impl SuppressionRecord {
     /// of earlier statements still apply.
     #[must_use]
     pub fn as_of(mut self, instant: Timestamp) -> Self {
+        let may_lack_statements = self.is_shortened && self.statements.iter().any(|known| known.at > instant);
         self.retain(|known| known.at <= instant || known.kind == StatementKind::Annulment);
+        // A dropped opt-out may have been newer than any opt-in before the instant.
+        for entry in self.entries.iter_mut().filter(|entry| may_lack_statements && entry.is_active) {
+            entry.active_since.get_or_insert(entry.at);
+            entry.at = instant;
+        }
         self
     }
 

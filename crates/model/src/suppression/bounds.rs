@@ -37,6 +37,7 @@ impl SuppressionRecord {
     /// of them have opted in again. Only a proven holder or an operator can then lift their opt-outs.
     pub(super) fn shorten(&mut self) {
         if self.is_too_long() {
+            self.is_shortened = true;
             self.drop_superseded();
         }
         if self.is_too_long() {

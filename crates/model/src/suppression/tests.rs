@@ -207,6 +207,13 @@ fn a_shortened_history_keeps_the_opt_out_of_an_earlier_holder_unless_it_was_annu
 }
 
 #[test]
+fn a_shortened_history_does_not_date_an_opt_out_before_an_opt_in_that_it_followed() {
+    let toggle = |number: usize| ["START", "STOP"][number % 2].to_owned();
+    let record = long_history(&["a 5 STOP", "b 6 START", "c 10 STOP"], toggle).as_of(at(20));
+    assert!(record.entry(SuppressionCause::Stop, &SuppressionScope::Everything).unwrap().at >= at(10));
+}
+
+#[test]
 fn an_older_copy_revives_nothing_in_a_shortened_history() {
     let record = long_history(&["a 10 by ada", "b 20 undone-by ada"], |number| {
         ["by ben", "undone-by ben"][number % 2].to_owned()

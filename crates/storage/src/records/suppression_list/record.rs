@@ -20,12 +20,13 @@ pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
     if format < DataFormat::LISTED_OPT_OUTS && record.statements.iter().all(|statement| statement.author.is_none()) {
         return record_before_11::write(record);
     }
-    let SuppressionRecord { address, statements, entries: _, seen, imports, is_erased } = record;
+    let SuppressionRecord { address, statements, entries: _, seen, imports, is_erased, is_shortened } = record;
     encode_row_with(VERSION, |out| {
         address.put(out);
         seen.put(out);
         imports.put(out);
         is_erased.put(out);
+        is_shortened.put(out);
         statements.put(out);
     })
 }
@@ -39,6 +40,7 @@ pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadRo
                 seen: Layout::take(input)?,
                 imports: Layout::take(input)?,
                 is_erased: Layout::take(input)?,
+                is_shortened: Layout::take(input)?,
                 ..SuppressionRecord::default()
             };
             record.extend(Layout::take(input)?);
