@@ -115,11 +115,18 @@ impl Tombstone {
     /// The most addresses, and the most tokens, that a tombstone names. The oldest are left out.
     pub const HASHES_MAX: usize = 1_000;
 
+    /// Returns whether somebody asked for the erasure. That of a pending sign-up is an expiry with a cut-off in the
+    /// future, which leaves its id free for a new sign-up.
+    pub fn is_requested(&self) -> bool {
+        self.expiry.is_none_or(|expiry| expiry.cutoff > self.erased_at)
+    }
+
     /// Returns whether the tombstone has to be stored. Most expired visitors leave nothing that is needed if they
     /// return or a backup is restored.
     pub fn is_needed(&self) -> bool {
         let has_opt_outs = self.addresses.iter().any(|address| !address.opt_outs.is_empty());
-        self.expiry.is_none_or(|expiry| !expiry.is_first) || self.kept != RetainedState::default() || has_opt_outs
+        let is_repeated = self.expiry.is_some_and(|expiry| !expiry.is_first);
+        self.is_requested() || is_repeated || self.kept != RetainedState::default() || has_opt_outs
     }
 
     /// Adds an entry that stops all messages to each current address.

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tests::waiting::{eventually, now};
 
 use super::fixture::{RecipientFixture, archive_settings, consent, event, recipients, subscription, traits};
+use super::subscribers::FORM;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_supplement_brings_what_no_service_can_send_again() {
@@ -359,4 +360,20 @@ async fn a_visitor_who_signed_in_and_ordered_during_the_outage_gets_no_reminder(
         shop.received(customer, "cart").await;
     }
     assert_eq!(recipients(&shop.received_so_far("cart")), ["ben@example.org"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_backup_does_not_bring_back_the_pending_sign_up_of_an_erased_customer() {
+    let archive = tempfile::tempdir().unwrap();
+    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), FORM).await;
+    shop.join("ada").await;
+    shop.sign_up("ada@example.org").await;
+    let pending = shop.call("Message/List", &json!({"journey": "form"})).await["messages"][0]["customer_id"].take();
+    let backup = shop.operator.run(&format!("backup {} -o json", archive.path().display())).await;
+    shop.erase("ada").await;
+    shop.operator.until_archived().await;
+
+    shop.replace(3).await;
+    shop.operator.run(&format!("restore {}", backup.parse::<Value>().unwrap()["place"].as_str().unwrap())).await;
+    assert_eq!(shop.customer(pending.as_str().unwrap()).await, None);
 }

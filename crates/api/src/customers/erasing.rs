@@ -254,6 +254,9 @@ impl CustomerService {
             self.list.erase(vec![for_list], shared).await.map_err(ClusterError::from)?;
         }
         if expiry.is_some() {
+            if tombstone.is_requested() {
+                copy_tombstone(&self.customers, &self.list, customer).await?;
+            }
             return Ok(found.response);
         }
         let mut erasure = self.erasure_of(customer).await?;

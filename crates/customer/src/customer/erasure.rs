@@ -15,7 +15,7 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::{Consent, Profile, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use super::{Customer, empty_decision};
 use crate::{
@@ -23,10 +23,6 @@ use crate::{
     Decision, DecisionEnvironment, Enrolment, Enrolments, EventRejection, IngestVerdict, MergeClaim, MergeStep,
     PermitResponse, SegmentMemberChange, SetChange, TimerChange, invariants, profile,
 };
-
-/// The id of a pending sign-up is used for one day. Only an erasure on that day needs a tombstone, so that a further
-/// confirmation gets a new id and is not taken for a duplicate.
-const SIGN_UP_ID_LIFETIME: SignedDuration = SignedDuration::from_hours(24);
 
 /// Why a customer has no state.
 #[derive(Debug, Clone)]
@@ -150,7 +146,8 @@ impl Customer {
         if !self.id.is_sign_up() {
             tombstone.kept.add(&runs);
             tombstone.kept.add(&opt_outs(&state.profile));
-        } else if environment.at.duration_since(state.head.last_active()) < SIGN_UP_ID_LIFETIME {
+        } else if tombstone.is_requested() {
+            // The confirmation of a further sign-up on that day needs a new id, or it would be taken for a duplicate.
             tombstone.kept.add(&runs);
         }
         if let Some(handover) = state.identity.handover() {
