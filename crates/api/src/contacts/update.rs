@@ -340,7 +340,7 @@ impl ContactUpdate {
         if !has_returned && !self.was_erased && listed.own.iter().any(|record| record.is_erased) {
             Some(
                 "a customer with this address was erased: if they have returned, they can sign up again, or your \
-                 service can send the address in an event",
+                 service can send the address in an event, and the row can then name that event's customer id",
             )
         } else {
             (self.is_matched_by_address && !self.exists && !self.customer.may_be_provisional())
