@@ -11,7 +11,7 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 5] = [
+const KNOWN_FAULTS: [KnownFault; 6] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
     // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
@@ -22,6 +22,8 @@ const KNOWN_FAULTS: [KnownFault; 5] = [
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
     // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
+    // The customer is missing: `join a x; backup; erase a; allow a; opt-in a; restore-supplement; cart b; merge a b`.
+    KnownFault { name: "restore-loses-opt-in", is_shown_by: restores_opt_in_of_erased_id },
 ];
 
 impl KnownFault {
@@ -63,4 +65,10 @@ fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {
     let Some(backup) = model.backup() else { return false };
     let is_such_merge = |id| model.primary(id) != backup.primary(id) && model.customer(id).was_erased();
     operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(is_such_merge)
+}
+
+fn restores_opt_in_of_erased_id(model: &Model, operation: Operation) -> bool {
+    let Some(backup) = model.backup() else { return false };
+    let has_returned = |id| model.customer(id).has_opted_in_after_erasure_since(backup.customer(id));
+    operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(has_returned)
 }

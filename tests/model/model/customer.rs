@@ -57,6 +57,10 @@ impl Customer {
         self.erased_at.is_some()
     }
 
+    pub fn has_opted_in_after_erasure_since(&self, earlier: &Self) -> bool {
+        self.erased_at > earlier.erased_at && !self.opt_ins.is_empty()
+    }
+
     /// The newest statement wins, whichever arrives first.
     pub(super) fn state_address(&mut self, mailbox: Mailbox, at: Time, now: Time) -> Option<()> {
         let former = FormerAddress { was_theirs: Truth::Yes, left_at: at, known_at: now };
