@@ -87,7 +87,7 @@ clusterDomain: cluster.local
 archive:
   # `s3://bucket/path`, or a directory that all pods share through `extraVolumes`.
   location: ""
-  # The age public keys to encrypt the archive with.
+  # The age public keys to encrypt the archive with. A bucket requires one, or `[none]`.
   recipients: []
   # A Secret with environment variables for the nodes, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
   # For an IAM role, set `serviceAccountName` instead.
@@ -102,7 +102,7 @@ backup:
   keep: 14
   # A job that runs longer is stopped, so that it does not block the next ones.
   activeDeadlineSeconds: 82800
-  # An age public key to encrypt backups with.
+  # An age public key to encrypt backups with. A bucket requires one, or `none`.
   recipient: ""
   # A Secret with environment variables for the job, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
   envSecret: ""

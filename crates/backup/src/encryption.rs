@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::stream::{self, LocalBoxStream};
 use futures::{AsyncReadExt, StreamExt, TryStreamExt};
 
-use crate::{BackupError, BackupErrorKind};
+use crate::{BackupError, BackupErrorKind, StoreAddress};
 
 /// How much is decrypted at a time: one chunk of age.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -27,6 +27,21 @@ pub struct AgeRecipients {
 }
 
 impl AgeRecipients {
+    /// What an operator writes instead of a public key to store files unencrypted.
+    pub const NONE: &str = "none";
+
+    /// Parses an operator's choice for a location. Files leave the machine unencrypted only with [`Self::NONE`].
+    pub fn choose(keys: &[String], location: &StoreAddress) -> Result<Self, BackupError> {
+        match (keys, location) {
+            ([only], _) if only.trim() == Self::NONE => Ok(Self::default()),
+            ([], StoreAddress::Bucket { .. }) => Err(BackupError::usage(
+                format!("{location} would get all customers and the cluster's secrets unencrypted"),
+                "name a recipient: the public key that `age-keygen` prints, or `none` to store them unencrypted",
+            )),
+            _ => Self::parse(keys),
+        }
+    }
+
     /// Parses public keys. The error does not repeat them, because one may be a secret key that was passed by mistake.
     pub fn parse(keys: &[String]) -> Result<Self, BackupError> {
         let mut names: Vec<String> = keys.iter().map(|name| name.trim().to_owned()).collect();

@@ -13,7 +13,7 @@ pub struct ArchiveConfig {
     /// The URL of a server other than Amazon S3.
     #[serde(deserialize_with = "crate::public::url")]
     pub s3_endpoint: Option<String>,
-    /// The age public keys to encrypt to.
+    /// The age public keys to encrypt to, or `none`. A bucket requires one of the two.
     pub recipients: Vec<String>,
     /// The time between two rounds of archiving new log entries.
     pub interval_seconds: u32,

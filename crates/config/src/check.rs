@@ -37,11 +37,11 @@ pub(super) fn check(config: &Config) -> Result<(), NodeConfigError> {
     check_range("archive.base_hours", config.archive.base_hours, 1..=168)?;
     check_range("archive.keep_days", config.archive.keep_days, 0..=365)?;
     // Commands that show the configuration would print a secret key.
-    if config.archive.recipients.iter().any(|key| !key.starts_with("age1")) {
+    if config.archive.recipients.iter().any(|key| !key.starts_with("age1") && key != "none") {
         return refuse(
             "archive.recipients",
             "invalid",
-            "expected public keys that begin with `age1`, as `age-keygen -y FILE` prints them",
+            "expected public keys that begin with `age1`, as `age-keygen -y FILE` prints them, or `none`",
         );
     }
     check_range("telemetry.trace_ratio", config.telemetry.trace_ratio, 0.0..=1.0)?;

@@ -58,8 +58,8 @@ pub enum ArchiveConfigError {
     /// It names neither a directory nor a bucket.
     #[error("archive.location is invalid: {0}")]
     Location(StoreAddressError),
-    /// A recipient is not a public key of age.
-    #[error("archive.recipients is invalid: {0}: {advice}", advice = .0.advice)]
+    /// A recipient is not a public key of age, or a bucket has none.
+    #[error("archive.recipients: {0}: {advice}", advice = .0.advice)]
     Recipients(BackupError),
 }
 
@@ -68,7 +68,7 @@ impl ArchiveTarget {
     pub fn from_config(config: &ArchiveConfig) -> Result<Option<Self>, ArchiveConfigError> {
         let Some(location) = &config.location else { return Ok(None) };
         let address = location.parse().map(StoreAddress::absolute).map_err(ArchiveConfigError::Location)?;
-        let recipients = AgeRecipients::parse(&config.recipients).map_err(ArchiveConfigError::Recipients)?;
+        let recipients = AgeRecipients::choose(&config.recipients, &address).map_err(ArchiveConfigError::Recipients)?;
 
         let server = S3Config { s3_endpoint: config.s3_endpoint.clone(), variables: ArchiveConfig::environment() };
         Ok(Some(Self { address, server, recipients, config: config.clone() }))

@@ -117,6 +117,9 @@ env:
 # For `baton` commands that you run inside a pod.
 - { name: BATON_ENDPOINT, value: "unix:/var/lib/baton/admin.sock" }
 {{- if (.Values.archive).location }}
+{{- if and (hasPrefix "s3://" .Values.archive.location) (empty .Values.archive.recipients) }}
+{{- fail "archive.recipients is required for a bucket: list age public keys, or `none` to store it unencrypted" }}
+{{- end }}
 - { name: TMPDIR, value: /var/lib/baton }
 - { name: BATON__ARCHIVE__LOCATION, value: {{ quote .Values.archive.location }} }
 - { name: BATON__ARCHIVE__RECIPIENTS, value: "[{{ join "," .Values.archive.recipients }}]" }

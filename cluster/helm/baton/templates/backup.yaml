@@ -2,6 +2,9 @@
 {{- if eq (hasPrefix "/" $backup.location) (empty $backup.existingClaim) }}
 {{- fail "backup.location must be `s3://bucket/path`, or a directory together with backup.existingClaim" }}
 {{- end }}
+{{- if and (hasPrefix "s3://" $backup.location) (empty $backup.recipient) }}
+{{- fail "backup.recipient is required for a bucket: set an age public key, or `none` to store backups unencrypted" }}
+{{- end }}
 {{- if $backup.location -}}
 apiVersion: batch/v1
 kind: CronJob

@@ -51,7 +51,7 @@ pub(crate) struct DownloadArgs {
     /// Leave API keys and browser keys out of the backup
     #[arg(long)]
     without_keys: bool,
-    /// Public key (`age1…`) to encrypt the backup to with age
+    /// Public key (`age1…`) to encrypt the backup to with age, or `none`; required for a bucket
     ///
     /// Repeat the option for several recipients, each of which can decrypt the backup.
     #[arg(
@@ -93,7 +93,7 @@ impl DownloadArgs {
         older: Option<&CompleteBackup>,
         now: Timestamp,
     ) -> Result<BackupOutcome, CliError> {
-        let recipients = AgeRecipients::parse(&self.recipient)?;
+        let recipients = self.recipients(to)?;
         let older = older.filter(|older| older.manifest.recipients == recipients.names);
         let before = fetch_cluster(connection).await?;
         // A rebuilt shard that is not yet released does not count: its stored events are restored as an ordinary
@@ -136,7 +136,17 @@ impl DownloadArgs {
     /// These options, with the encryption and the choice of keys of an earlier backup.
     pub(crate) fn like(self, earlier: &BackupManifest) -> Self {
         let without_keys = self.without_keys || earlier.keys.is_none();
-        Self { recipient: earlier.recipients.clone(), without_keys, ..self }
+        let unencrypted = self.recipient.into_iter().filter(|it| it == AgeRecipients::NONE).collect();
+        let recipient = if earlier.recipients.is_empty() { unencrypted } else { earlier.recipients.clone() };
+        Self { without_keys, recipient, ..self }
+    }
+
+    fn recipients(&self, location: &StoreDirectory) -> Result<AgeRecipients, CliError> {
+        let error = |error| {
+            let error = CliError::from(error);
+            CliError { message: format!("--recipient: {}", error.message), ..error }
+        };
+        AgeRecipients::choose(&self.recipient, location.address()).map_err(error)
     }
 
     /// Adds a supplement to a backup that has the cluster's current shards, and deletes the previous one.
@@ -151,7 +161,7 @@ impl DownloadArgs {
             let message = "a supplement cannot be taken during a catch-up";
             return Err(CliError::new(CliExit::Refused, message, "take a backup without --supplement"));
         }
-        let recipients = AgeRecipients::parse(&self.recipient)?;
+        let recipients = self.recipients(&backup.location)?;
         let location = series::next_directory(&backup.supplements(), now).await?;
         let source = Downloader {
             args: self,
