@@ -156,16 +156,23 @@ async fn only_what_the_next_program_has_taken_is_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_its_own_key_acknowledges_the_changes_of_a_tied_consumer() {
+async fn a_consumer_belongs_to_the_first_key_that_acknowledges_until_it_is_handed_over() {
     let (_cluster, admin) = crate::harness::start_secured("").await;
     let own = admin.with_key("create loader --role read").await;
     let other = admin.with_key("create dashboard --role read").await;
     assert!(admin.try_run("feed create crm --for-key laoder").await.unwrap_err().contains("baton key list"));
-    admin.run("feed create crm --for-key loader").await;
+    admin.run("feed create crm").await;
+    own.run("feed read crm").await;
+    admin.run("feed create crm").await;
     admin.run("suppression add ada@example.org").await;
-    assert!(other.try_run("feed read crm").await.unwrap_err().contains("is tied to API key `loader`"));
+    assert!(other.try_run("feed read crm").await.unwrap_err().contains("belongs to API key `loader`"));
     assert!(own.run("feed read crm").await.contains("ada@example.org"));
     assert_eq!(other.run("feed read crm --peek").await, "");
+
+    admin.run("feed create crm --for-key dashboard --replace").await;
+    admin.run("suppression add ben@example.org").await;
+    assert!(own.try_run("feed read crm").await.unwrap_err().contains("belongs to API key `dashboard`"));
+    assert!(other.run("feed read crm").await.contains("ben@example.org"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -66,7 +66,7 @@ impl Changes {
     pub async fn acknowledge(&mut self) -> Result<(), Status> {
         let ReadFeedRequest { workspace, consumer, cursor } = self.request.clone();
         if cursor != self.acknowledged {
-            let request = AcknowledgeRequest { workspace, consumer, cursor: cursor.clone() };
+            let request = AcknowledgeRequest { workspace, consumer, cursor: cursor.clone(), key: String::new() };
             self.client.ask(request, async |node, request| node.feed().acknowledge(request).await).await?;
             self.acknowledged = cursor;
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use baton_api::audit::audit_export;
 use baton_control::access::NodeGatekeeper;
 use baton_jobs::feed::ChangeFeed;
+use baton_model::access::Principal;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
@@ -87,15 +88,18 @@ impl pb::feed_service_server::FeedService for FeedService {
 
     async fn acknowledge(
         &self,
-        request: Request<pb::AcknowledgeRequest>,
+        mut request: Request<pb::AcknowledgeRequest>,
     ) -> Result<Response<pb::AcknowledgeResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         // Only the node that has admitted the call knows the caller.
         if let Some(call) = request.extensions().get::<Arc<AdmittedCall>>() {
-            self.feed.check_key(&request.get_ref().consumer, &call.principal).await?;
+            let key = if let Principal::Key(key) = &call.principal { Some(key.name.to_string()) } else { None };
+            self.feed.check_key(&request.get_ref().consumer, key.as_deref()).await?;
+            request.get_mut().key = key.unwrap_or_default();
         }
         let here = |request: pb::AcknowledgeRequest| async move {
-            self.feed.acknowledge(&request.consumer, &request.cursor).await.map(|()| pb::AcknowledgeResponse {})
+            let key = Some(request.key.as_str()).filter(|key| !key.is_empty());
+            self.feed.acknowledge(&request.consumer, &request.cursor, key).await.map(|()| pb::AcknowledgeResponse {})
         };
         self.leader.call(request, here, method!(FeedServiceClient::acknowledge)).await
     }

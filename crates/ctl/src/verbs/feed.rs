@@ -57,8 +57,8 @@ pub struct FeedCreateArgs {
     /// Send the changes as signed webhooks through this provider
     #[arg(long, value_name = "PROVIDER")]
     to: Option<String>,
-    /// Let only the API key with this name acknowledge the changes
-    #[arg(long, value_name = "NAME", conflicts_with = "to")]
+    /// Name of the only API key that may acknowledge the changes [default: the first one that does]
+    #[arg(long, value_name = "NAME", conflicts_with = "to", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     for_key: Option<String>,
     /// Deliver only these types of changes, separated by commas
     #[arg(long, value_name = "TYPES", value_delimiter = ',', value_parser = baton_model::feed::CHANGE_TYPES)]

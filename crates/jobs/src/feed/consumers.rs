@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_control::system::audit::AuditedCall;
-use baton_model::access::{AccessError, Principal};
+use baton_model::access::AccessError;
 use baton_model::feed::{CHANGE_TYPES, FeedCursor, FeedCursorError};
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -33,10 +33,13 @@ const RENEW_AFTER: Duration = Duration::from_hours(1);
 impl ChangeFeed {
     /// Registers a consumer, or changes its settings.
     pub async fn create(&self, request: pb::CreateConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
-        let settings = self.parse(&request)?;
+        let mut settings = self.parse(&request)?;
         let _lock = self.progress.consumers_lock.lock().await;
         let all = self.consumers().await?;
         let known = all.iter().find(|known| known.settings.name == settings.name);
+        if settings.key.is_none() && settings.provider.is_none() {
+            settings.key = known.and_then(|known| known.settings.key.clone());
+        }
         if known.is_none() && all.iter().filter(|known| known.settings.name != EXPORT).count() >= CONSUMERS_MAX {
             return Err(
                 ClusterError::refused(format!("the feed already has {CONSUMERS_MAX} consumers: delete one")).into()
@@ -84,17 +87,13 @@ impl ChangeFeed {
         Ok(self.write_list(vec![rows::consumer_write(name, None)]).await?)
     }
 
-    /// Fails if the consumer is tied to another API key than the caller's.
-    pub async fn check_key(&self, name: &str, caller: &Principal) -> Result<(), RpcError> {
-        match (self.consumer(name).await?.settings.key, caller) {
-            (None, _) => Ok(()),
-            (Some(key), Principal::Key(own)) if own.name.as_str() == key => Ok(()),
-            (Some(key), _) => Err(RpcError::Access(AccessError::ConsumerKey(name.to_owned(), key))),
-        }
+    /// Fails if the consumer belongs to another API key than the caller's.
+    pub async fn check_key(&self, name: &str, caller: Option<&str>) -> Result<(), RpcError> {
+        check_owner(&self.consumer(name).await?.settings, caller)
     }
 
-    /// Stores the cursor of a consumer that reads the feed itself.
-    pub async fn acknowledge(&self, name: &str, cursor: &str) -> Result<(), RpcError> {
+    /// Stores the cursor of a consumer that reads the feed itself. The first API key that does so becomes its owner.
+    pub async fn acknowledge(&self, name: &str, cursor: &str, key: Option<&str>) -> Result<(), RpcError> {
         if let Some(provider) = self.consumer(name).await?.settings.provider {
             return Err(ClusterError::refused(format!(
                 "Baton sends the changes of `{name}` to provider `{provider}`: create a consumer without a provider \
@@ -102,17 +101,22 @@ impl ChangeFeed {
             ))
             .into());
         }
-        self.save(name, &self.decrypt(cursor).await?).await
+        self.save(name, &self.decrypt(cursor).await?, key).await
     }
 
-    pub(super) async fn save(&self, name: &str, cursor: &FeedCursor) -> Result<(), RpcError> {
+    pub(super) async fn save(&self, name: &str, cursor: &FeedCursor, key: Option<&str>) -> Result<(), RpcError> {
         let _lock = self.progress.consumers_lock.lock().await;
-        let record = self.consumer(name).await?;
+        let mut record = self.consumer(name).await?;
         let stored = self.cursor_of(&record).await?;
         if stored.origin != cursor.origin {
             return Err(RpcError::Feed(FeedCursorError::Reset));
         }
-        if stored != *cursor {
+        let is_claimed = key.is_some() && record.settings.key.is_none();
+        if let Some(key) = key {
+            record.settings.key.get_or_insert_with(|| key.to_owned());
+            check_owner(&record.settings, Some(key))?;
+        }
+        if stored != *cursor || is_claimed {
             self.store(&ConsumerRecord { cursor: self.encrypt(cursor)?, ..record }).await?;
         }
         Ok(())
@@ -212,6 +216,15 @@ impl ChangeFeed {
             return Err(invalid_field("key", "applies only to a consumer without a provider"));
         }
         Ok(ConsumerSettings { name: request.name.clone(), provider, types, retention_seconds, key })
+    }
+}
+
+fn check_owner(consumer: &ConsumerSettings, caller: Option<&str>) -> Result<(), RpcError> {
+    match &consumer.key {
+        Some(owner) if caller != Some(owner) => {
+            Err(RpcError::Access(AccessError::ConsumerKey(consumer.name.clone(), owner.clone())))
+        }
+        _ => Ok(()),
     }
 }
 

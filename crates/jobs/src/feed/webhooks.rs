@@ -154,7 +154,7 @@ impl WebhookSender {
                 sleep(SAVE_EVERY).await;
                 let mut reached = lock(&cursor).clone();
                 reached.follow_splits(&self.feed.customers.system.topology().slots);
-                self.feed.save(&self.settings.name, &reached).await?;
+                self.feed.save(&self.settings.name, &reached, None).await?;
                 if reached.partitions.len() != count {
                     return Ok(());
                 }

@@ -125,7 +125,8 @@ pub enum AccessError {
     AwaitingRestore,
     /// The named consumer of the change feed accepts acknowledgements only from this key.
     #[error(
-        "consumer `{0}` is tied to API key `{1}`: use that key, or read without acknowledging (`baton feed read --peek`)"
+        "consumer `{0}` belongs to API key `{1}`: use that key, read without acknowledging (`baton feed read --peek`), \
+         or have an operator hand it over (`baton feed create --for-key NAME --replace`)"
     )]
     ConsumerKey(String, String),
     /// The key exceeded its rate limit.
