@@ -2,7 +2,7 @@
 
 use baton_wire::pb::v1 as pb;
 use futures::StreamExt;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::harness::{eventually, start_secured};
 
@@ -73,4 +73,22 @@ async fn an_error_does_not_repeat_a_huge_value() {
     let (_cluster, admin) = start_secured("").await;
     let error = admin.try_run(&format!("model fit {}", "x".repeat(100_000))).await.unwrap_err();
     assert!(error.contains("xxx") && error.len() < 10_000, "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_filters_the_log_by_time_and_person() {
+    let (_cluster, admin) = start_secured("").await;
+    let auditor = admin.with_key("create auditor --role read").await;
+    admin.run("key create first --role read --by Cleo").await;
+    admin.run("key create second --role read --by Ben").await;
+    admin.run("key create third --role read --by Cleo").await;
+    let entries = async |filter: &str| {
+        let log: Value = auditor.run(&format!("cluster audit {filter} -o json")).await.parse().unwrap();
+        log["entries"].as_array().unwrap().clone()
+    };
+    let of_cleo = entries("--person cleo").await;
+    assert_eq!(of_cleo.len(), 2);
+    let [newer, older] = [0, 1].map(|index| of_cleo[index]["at"].as_str().unwrap());
+    let between = entries(&format!("--since {older} --until {newer}")).await;
+    assert_eq!(Vec::from_iter(between.iter().map(|entry| &entry["by"])), ["Ben (key admin)", "Cleo (key admin)"]);
 }

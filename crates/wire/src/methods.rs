@@ -182,7 +182,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.admin.v1.ClusterService/PauseBalancer", OPERATOR),
     unary("/baton.admin.v1.ClusterService/ResumeBalancer", OPERATOR),
     unary("/baton.admin.v1.ClusterService/SetThrottles", OPERATOR),
-    unary("/baton.admin.v1.ClusterService/GetAuditLog", OPERATOR),
+    unary("/baton.admin.v1.ClusterService/GetAuditLog", READ),
     unary("/baton.admin.v1.ClusterService/GetDiagnostics", OPERATOR),
     unary("/baton.admin.v1.ClusterService/ListJobs", OPERATOR),
     unary("/baton.admin.v1.ClusterService/RebuildShard", ADMIN),

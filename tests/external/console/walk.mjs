@@ -215,7 +215,7 @@ async function anOperatorMendsTheCluster() {
   await sees(page, "as of version 2 → as of version 3");
   await page.getByLabel("Changes up to").fill("2001-01-01T00:00");
   await press(page, "Show");
-  await sees(page, "No changes up to that time");
+  await sees(page, "No such changes");
 
   await follow(page, "Cluster");
   await follow(page, "Plan a rebalance");

@@ -7,9 +7,6 @@ use super::clock::TimeFormatter;
 use super::text::prose;
 use crate::page_url::PageUrl;
 
-/// The gRPC method that reads the audit log.
-pub(crate) const AUDIT_METHOD: &str = "/baton.admin.v1.ClusterService/GetAuditLog";
-
 /// The most changes that a short entry names.
 const NAMED_MAX: usize = 3;
 

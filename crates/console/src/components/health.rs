@@ -11,7 +11,7 @@ use baton_wire::pb::v1::source_service_client::SourceServiceClient;
 use maud::{Html, html};
 use tonic::Status;
 
-use super::changes::{self, AUDIT_METHOD};
+use super::changes;
 use super::clock::TimeFormatter;
 use super::forms::PageContext;
 use super::text::{count_with_noun, is_blank, prose};
@@ -44,15 +44,13 @@ impl HealthPanel {
         let mut cluster = api.cluster();
         let mut sources = SourceServiceClient::new(api.clone());
         let audit = async {
-            if !visitor.may_call(AUDIT_METHOD) {
-                return Err(Status::permission_denied("You need the operator role to view the audit log."));
-            }
-            Ok(api
-                .cluster()
-                .get_audit_log(with_timeout(HEALTH_TIMEOUT, admin::GetAuditLogRequest::default()))
-                .await?
-                .into_inner()
-                .entries)
+            Ok::<_, Status>(
+                api.cluster()
+                    .get_audit_log(with_timeout(HEALTH_TIMEOUT, admin::GetAuditLogRequest::default()))
+                    .await?
+                    .into_inner()
+                    .entries,
+            )
         };
         let (cluster, sources, audit) = futures::join!(
             cluster.get_cluster(admin::GetClusterRequest {}),

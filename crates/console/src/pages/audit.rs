@@ -1,49 +1,46 @@
-//! The audit log up to a chosen time, which shows the changes that preceded an alarm from any source.
+//! The audit log, filtered by time and person.
 
 use axum::http::StatusCode;
+use baton_model::time::saturating_add;
+use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 use maud::html;
 
 use super::{ConsolePage, NavSection};
-use crate::components::changes::{self, AUDIT_METHOD};
+use crate::components::changes;
 use crate::components::forms::PageContext;
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
 
 const PAGE_SIZE: i32 = 100;
-/// The most pages of newer entries that one request skips before it responds anyway.
-const SKIPPED_PAGES_MAX: usize = 20;
+const MINUTE: SignedDuration = SignedDuration::from_mins(1);
 
 pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let framed = |body| {
         ConsolePage::new(NavSection::Cluster, "Audit log", body)
             .subtitle("Changes made by users and the balancer, and requests that were refused. Newest first.")
     };
-    if !visitor.may_call(AUDIT_METHOD) {
-        return Ok(framed(html! { p.note.now { "You need the operator role to view the audit log." } }));
-    }
-    let end = end_of_minute(page.get("until")).ok_or_else(|| {
-        ConsoleError::new(StatusCode::BAD_REQUEST, "invalid `until`: expected a time such as `2024-03-31T09:30`")
-    })?;
-    let mut log = admin::AuditLog { entries: Vec::new(), next_page_token: page.get_owned("from") };
-    for _ in 0..SKIPPED_PAGES_MAX {
-        let request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: log.next_page_token };
-        log = visitor.api.cluster().get_audit_log(request).await?.into_inner();
-        log.entries.retain(|entry| entry.at.unwrap_or_default().seconds < end);
-        if !log.entries.is_empty() || log.next_page_token.is_empty() {
-            break;
-        }
-    }
+    let request = admin::GetAuditLogRequest {
+        page_size: PAGE_SIZE,
+        page_token: page.get_owned("from"),
+        since_time: minute(page, "since")?.map(instant::to_pb),
+        until_time: minute(page, "until")?.map(|start| instant::to_pb(saturating_add(start, MINUTE))),
+        person: page.get_owned("person"),
+    };
+    let log = visitor.api.cluster().get_audit_log(request).await?.into_inner();
     Ok(framed(html! {
         form.filters action=(PageUrl::new("audit")) {
+            label { "Person or API key" input name="person" value=(page.get("person")); }
+            label { "Changes from (UTC)" input type="datetime-local" name="since" value=(page.get("since")); }
             label { "Changes up to (UTC)" input type="datetime-local" name="until" value=(page.get("until")); }
             button { "Show" }
         }
         div.sheet {
-            @if log.entries.is_empty() && log.next_page_token.is_empty() {
-                div.empty { h2 { "No changes up to that time" } p { "Choose a later time." } }
+            @if log.entries.is_empty() {
+                div.empty { h2 { "No such changes" } p { "Choose another person or a longer time." } }
             }
             ul { @for entry in &log.entries { (changes::entry(entry, true)) } }
             @if !log.next_page_token.is_empty() { p.onward { a.button href=(page.clone().with("from", &log.next_page_token)) { "Earlier" } } }
@@ -51,10 +48,12 @@ pub(super) async fn show(PageContext { visitor, page }: PageContext<'_>) -> Resu
     }))
 }
 
-/// Returns the first Unix second after a UTC minute: `i64::MAX` if `minute` is empty, and `None` if it is invalid.
-fn end_of_minute(minute: &str) -> Option<i64> {
-    if minute.is_empty() {
-        return Some(i64::MAX);
-    }
-    Some(TimeZone::UTC.to_timestamp(minute.parse::<DateTime>().ok()?).ok()?.as_second() + 60)
+/// Parses the start of the UTC minute in a parameter, if that is set.
+fn minute(page: &PageUrl, name: &str) -> Result<Option<Timestamp>, ConsoleError> {
+    let invalid = |_| {
+        let reason = format!("invalid `{name}`: expected a time such as `2024-03-31T09:30`");
+        ConsoleError::new(StatusCode::BAD_REQUEST, &reason)
+    };
+    let parse = |text: &str| TimeZone::UTC.to_timestamp(text.parse::<DateTime>()?);
+    Some(page.get(name)).filter(|text| !text.is_empty()).map(parse).transpose().map_err(invalid)
 }

@@ -1,7 +1,8 @@
 //! `baton cluster audit`
 
-use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
+use baton_wire::{instant, json};
+use jiff::Timestamp;
 
 use crate::display::format_time;
 use crate::verbs::paging::{LimitArgs, PAGE_SIZE, Pages, list};
@@ -10,13 +11,28 @@ use crate::{CliError, ClusterConnection, CommandOutput, table};
 /// Show the audit log, newest entries first.
 #[derive(Debug, clap::Args)]
 pub struct ClusterAuditArgs {
+    /// Only entries from this time on, such as 2026-03-31T09:00:00Z
+    #[arg(long, value_name = "TIME")]
+    since: Option<Timestamp>,
+    /// Only entries before this time
+    #[arg(long, value_name = "TIME")]
+    until: Option<Timestamp>,
+    /// Only entries whose column BY contains this name of a person or an API key
+    #[arg(long, value_name = "NAME")]
+    person: Option<String>,
     #[command(flatten)]
     limit: LimitArgs,
 }
 
 impl ClusterAuditArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let request = admin::GetAuditLogRequest { page_size: PAGE_SIZE, page_token: String::new() };
+        let request = admin::GetAuditLogRequest {
+            page_size: PAGE_SIZE,
+            page_token: String::new(),
+            since_time: self.since.map(instant::to_pb),
+            until_time: self.until.map(instant::to_pb),
+            person: self.person.unwrap_or_default(),
+        };
         let (entries, is_truncated) = Pages::new(connection, request).collect(&self.limit, |page| page.entries).await?;
         let text = text(&entries) + &self.limit.note(is_truncated, "entries");
         Ok(CommandOutput::new(list("entries", entries.iter().map(json::from_pb), is_truncated), text))
@@ -61,7 +77,7 @@ mod tests {
         };
         let entry = |number, changes, refused: &str| admin::AuditEntry {
             number,
-            at: Some(baton_wire::instant::to_pb("2026-12-17T12:00:00Z".parse().unwrap())),
+            at: Some(instant::to_pb("2026-12-17T12:00:00Z".parse().unwrap())),
             by: "ada".to_owned(),
             action: "maintenance".to_owned(),
             changes,
