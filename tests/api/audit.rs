@@ -92,3 +92,15 @@ async fn a_reader_filters_the_log_by_time_and_person() {
     let between = entries(&format!("--since {older} --until {newer}")).await;
     assert_eq!(Vec::from_iter(between.iter().map(|entry| &entry["by"])), ["Ben (key admin)", "Cleo (key admin)"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_export_is_recorded_as_failed() {
+    let (_cluster, admin) = start_secured("").await;
+    let export = async || admin.post("/baton.v1.CustomerService/Export", r#"{"customer_id": "ada"}"#).await.status;
+    assert_eq!(export().await, 404);
+    let log = admin.run("cluster audit").await;
+    assert!(log.contains(": failed") && !log.contains("exported"), "{log}");
+    admin.run("event send ada Seen").await;
+    assert_eq!(export().await, 200);
+    assert!(admin.run("cluster audit").await.contains(": exported"));
+}

@@ -45,7 +45,7 @@ use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_worker::customers::{LocalCustomers, ReadLevel, Staleness};
 use tonic::{Request, Response, Status};
 
-use crate::audit::{audit_export, audit_support};
+use crate::audit::{ExportAudit, FAILED, audit_support};
 use crate::events::LocalEvents;
 
 /// Handles the calls about one customer, and searches for customers.
@@ -123,13 +123,16 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         &self,
         request: Request<pb::ExportCustomerRequest>,
     ) -> Result<Response<pb::ExportCustomerResponse>, Status> {
-        if let Ok(customer) = CustomerId::new(&request.get_ref().customer_id)
-            && request.get_ref().page_token.is_empty()
-        {
-            audit_export(&self.system, &request, "export customer", customer.pseudonym().to_string()).await?;
-        }
+        let customer = CustomerId::new(&request.get_ref().customer_id).ok();
+        let audit = customer.filter(|_| request.get_ref().page_token.is_empty()).map(|customer| {
+            ExportAudit::new(&self.system, &request, "export customer", customer.pseudonym().to_string())
+        });
         let here = |request, customer| self.export_here(request, customer);
-        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::export)).await
+        let page = self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::export)).await;
+        match audit {
+            Some(audit) => audit.record(page).await,
+            None => page,
+        }
     }
 
     async fn start_export(
@@ -138,9 +141,10 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         by: &AuditActor,
     ) -> Result<Response<pb::ExportCustomerResponse>, Status> {
         let here = |pb::StartExportRequest { reason, .. }, customer: CustomerId| async move {
-            let first = self.export_here(pb::ExportCustomerRequest::default(), customer.clone()).await?;
+            let first = self.export_here(pb::ExportCustomerRequest::default(), customer.clone()).await;
+            let reason = if first.is_ok() { reason } else { format!("{FAILED}: {reason}") };
             audit_support(&self.system, AuditedCall::new("customer export", by), &customer, &reason).await?;
-            Ok(first)
+            first
         };
         self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::start_export)).await
     }

@@ -10,7 +10,7 @@ mod supplement;
 
 use std::sync::Arc;
 
-use baton_api::audit::audit_export;
+use baton_api::audit::ExportAudit;
 use baton_api::events::names::NameCounter;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
@@ -114,20 +114,19 @@ impl pb::backup_service_server::BackupService for BackupService {
         grpc_response(async {
             // The deadline does not cover the stream of pieces: the client waits for each piece separately.
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
-            // The survivors of a disaster may have no quorum for the audit log.
-            if !request.get_ref().survivors || self.system.leader().is_some() {
-                audit_export(&self.system, &request, "backup", "all data".to_owned()).await?;
-            }
+            let audit = ExportAudit::new(&self.system, &request, "backup", "all data".to_owned());
             let request = request.into_inner();
             let route = self.route(parse_part(request.shard), deadline).await?;
-            match self.read_via_route(route, request, deadline).await {
+            let pieces = match self.read_via_route(route, request, deadline).await {
                 Err(RpcError::Peer(PeerError::Unreachable { .. } | PeerError::NoLeader { .. }))
                     if request.survivors =>
                 {
                     self.read_from_survivor(request, deadline).await
                 }
                 read => read,
-            }
+            };
+            // The survivors of a disaster may have no quorum for the audit log.
+            if request.survivors && self.system.leader().is_none() { pieces } else { audit.record(pieces).await }
         })
         .await
     }

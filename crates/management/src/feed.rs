@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_api::audit::audit_export;
+use baton_api::audit::ExportAudit;
 use baton_control::access::NodeGatekeeper;
 use baton_jobs::feed::ChangeFeed;
 use baton_model::access::Principal;
@@ -119,8 +119,7 @@ impl pb::feed_service_server::FeedService for FeedService {
             let batch = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?
                 .run(self.feed.read(request.get_ref().clone()))
                 .await??;
-            self.audit(&request).await?;
-            Ok(batch)
+            self.audit(&request).record(Ok(batch)).await
         })
         .await
     }
@@ -131,7 +130,7 @@ impl pb::feed_service_server::FeedService for FeedService {
     ) -> Result<Response<BoxStream<'static, Result<pb::ChangeBatch, Status>>>, Status> {
         check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let batches = self.feed.clone().follow(request.get_ref().clone()).await?;
-        self.audit(&request).await?;
+        let batches = self.audit(&request).record(Ok::<_, Status>(batches)).await?;
         let mut ending = self.shutdown.clone();
         let ended = async move { drop(ending.wait_for(|ends| *ends).await) };
         let last = stream::iter([Err(RequestError::ShuttingDown.into())]);
@@ -148,13 +147,9 @@ impl FeedService {
         Err(invalid_field("key", "is not the name of an API key: see `baton key list`"))
     }
 
-    async fn audit(&self, request: &Request<pb::ReadFeedRequest>) -> Result<(), RpcError> {
-        audit_export(
-            &self.feed.customers.system,
-            request,
-            "feed read",
-            format!("consumer {}", request.get_ref().consumer),
-        )
-        .await
+    /// Only a successful read is recorded. A failed one may name any consumer, and could flood the log.
+    fn audit(&self, request: &Request<pb::ReadFeedRequest>) -> ExportAudit<'_> {
+        let subject = format!("consumer {}", request.get_ref().consumer);
+        ExportAudit::new(&self.feed.customers.system, request, "feed read", subject)
     }
 }

@@ -32,7 +32,7 @@ use tonic::{Request, Response, Status};
 use self::part::PartReader;
 use self::state::StateReader;
 use super::CustomerService;
-use crate::audit::audit_export;
+use crate::audit::ExportAudit;
 
 /// A page ends when it has read or produced this many bytes, so that it fits into a response and arrives soon.
 const PAGE_BYTES: usize = 1 << 20;
@@ -42,9 +42,16 @@ impl CustomerService {
         &self,
         request: Request<pb::ReadHistoriesRequest>,
     ) -> Result<Response<pb::ReadHistoriesResponse>, Status> {
+        let audit = ExportAudit::new(&self.system, &request, "export histories", "all customers".to_owned());
+        audit.record(self.read_histories_page(request).await).await
+    }
+
+    async fn read_histories_page(
+        &self,
+        request: Request<pb::ReadHistoriesRequest>,
+    ) -> Result<Response<pb::ReadHistoriesResponse>, Status> {
         let topology = self.system.topology();
         let queries = queries(request.get_ref(), &topology).map_err(RpcError::from)?;
-        audit_export(&self.system, &request, "export histories", "all customers".to_owned()).await?;
         if let [query] = &queries[..] {
             let here = async |_| self.history_page(vec![self.history_part(query.clone()).await?]);
             return self

@@ -24,7 +24,7 @@ use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use tonic::Request;
 
 use super::CustomerService;
-use crate::audit::audit_export;
+use crate::audit::ExportAudit;
 use crate::led_shards;
 use crate::not_found::check_segment;
 
@@ -104,7 +104,7 @@ impl CustomerService {
             MemberSource::Segment(segment) => (format!("segment {segment}"), format!("members {segment}")),
             MemberSource::Set(set) => (set.to_string(), format!("members\0{set}")),
         };
-        audit_export(&self.system, &request, "export members", subject).await?;
+        let audit = ExportAudit::new(&self.system, &request, "export members", subject);
         let request = request.into_inner();
         if request.trait_names.len() > TRAITS_MAX {
             return Err(invalid_field("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
@@ -126,9 +126,8 @@ impl CustomerService {
             let pages = pages.into_iter().map(|page| (page.members, page.next_page_token));
             Ok(response(sharded_list::merge(&list, pages, cursor_of, limit)?))
         };
-        self.forwarder
-            .query_all_leaders(deadline, &request, here, method!(CustomerServiceClient::list_members), merge)
-            .await
+        let there = method!(CustomerServiceClient::list_members);
+        audit.record(self.forwarder.query_all_leaders(deadline, &request, here, there, merge).await).await
     }
 
     fn member_source(&self, request: &pb::ListMembersRequest) -> Result<MemberSource, RpcError> {

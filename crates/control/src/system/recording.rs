@@ -50,7 +50,7 @@ impl SystemGroup {
         subject: String,
         detail: &str,
     ) -> Result<(), ClusterError> {
-        let key = [call.by.clone(), call.action.clone(), subject.clone()];
+        let key = [call.by.clone(), call.action.clone(), format!("{subject}: {detail}")];
         let recent = || {
             let mut recent = self.audited_exports.lock().unwrap_or_else(PoisonError::into_inner);
             recent.retain(|_, at| at.elapsed() < EXPORT_AUDIT_WINDOW);
