@@ -12,7 +12,7 @@ use tests::curl::{CurlResponse, curl};
 use crate::harness::{FILE_SINK, NodeProcess, accepted, apply, eventually, identify, track};
 
 /// Every page except those for a single message, with the actions that it has forms for.
-const PAGES: [(&str, &str); 23] = [
+const PAGES: [(&str, &str); 22] = [
     ("customers", "add-tag"),
     ("customers?edit=ada", "edit-customer"),
     ("customers?add=1", "add-customer"),
@@ -23,7 +23,6 @@ const PAGES: [(&str, &str); 23] = [
     ("integrations", ""),
     ("merge?customer=ada&from=ben", "merge"),
     ("why?customer=ada&journey=refund", ""),
-    ("export?id=ada", ""),
     ("messages?customer=ada", "retry drop"),
     ("approvals", "approve"),
     ("customer?id=cleo", "resume pause"),
@@ -134,6 +133,7 @@ async fn console_permissions_match_the_api_for_each_role() {
             let status = session.request(act, &["--data", &format!("id=0&text0=a&token={token}")]).await.status;
             assert_eq!(status != 403, also.contains(act), "{act} as {role}: {status}");
         }
+        assert_eq!(session.request("export?id=ada", &[]).await.status, 404, "only the form exports");
         other_token = token;
     }
     let shop = fixture.admin.run("key create shop --role ingest").await;
@@ -159,13 +159,7 @@ async fn the_erase_form_needs_a_reason_and_suppresses_addresses_on_request() {
     for (customer, suppress) in [("ada", "1"), ("cleo", "")] {
         let reply = erase(&format!("customer={customer}&suppress={suppress}&reason=ticket+1")).await;
         assert_eq!((reply.status, reply.header("location")), (303, Some("/console/customers?done=erase")));
-        for page in ["customer", "export"] {
-            assert_eq!(
-                session.request(&format!("{page}?id={customer}"), &[]).await.status,
-                404,
-                "{page} of {customer}"
-            );
-        }
+        assert_eq!(session.request(&format!("customer?id={customer}"), &[]).await.status, 404, "{customer}");
         let shown: Value = fixture.admin.run(&format!("erasure show {customer} -o json")).await.parse().unwrap();
         assert_eq!(json!([shown["by"], shown["reason"]]), json!(["Eve (key dpo)", "ticket 1"]));
         assert_eq!(shown["suppress_time"].is_null(), suppress.is_empty(), "{shown}");
@@ -197,16 +191,16 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
         assert!(page.contains(expected), "{expected}: {page}");
     }
     assert!(!page.contains("ben@example.org"), "{page}");
-    let merge = async |fields: &str| {
+    let merge = async |session: &Session, fields: &str| {
         session.request("merge", &["--data", &format!("{fields}&token={}", field(&page, "token"))]).await
     };
-    assert_eq!(merge("customer=ada&from=ben&reason=").await.status, 400);
+    assert_eq!(merge(&session, "customer=ada&from=ben&reason=").await.status, 400);
     let ben = async || fixture.admin.run("customer get ben -o json").await.parse::<Value>().unwrap();
     assert_eq!(ben().await["customer_id"], "ben");
 
     // Sending the form again is harmless, and a merge that is in progress leads elsewhere.
     let is_merged = async || {
-        let reply = merge("customer=ada&from=ben&reason=ticket+1").await;
+        let reply = merge(&session, "customer=ada&from=ben&reason=ticket+1").await;
         (reply.header("location") == Some("/console/customer?done=merge&id=ada")).then_some(())
     };
     eventually("the customers are merged", is_merged).await;
@@ -215,8 +209,9 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
     assert_eq!(recorded, json!(["ada", "Eve (key support)", "ticket 1"]));
 
     for node in [3, 2, 1] {
-        let url = format!("{}/export?id=ada", fixture.console(node));
-        let export = async || Some(session.caller.curl(&url, &["--cookie", &session.cookie, "--header", &host]).await);
+        session.console = fixture.console(node);
+        let form = format!("customer=ada&reason=asked&token={}", field(&page, "token"));
+        let export = async || Some(session.request("export", &["--data", &form, "--header", &host]).await);
         let export = eventually("Ada is exported", async || export().await.filter(|reply| reply.status == 200)).await;
         assert_eq!(export.json()["alias_timeline"][0]["alias"], "ben", "at node {node}");
     }
@@ -228,7 +223,7 @@ async fn the_merge_form_previews_at_every_node_needs_a_reason_and_explains_a_ref
         let body = session.request(&format!("merge?{pair}"), &[]).await.body;
         assert!(body.contains(expected) && !body.contains("name=\"reason\""), "{pair}: {body}");
     }
-    let refused = merge("customer=dan&from=ben&reason=ticket+2").await;
+    let refused = merge(&session, "customer=dan&from=ben&reason=ticket+2").await;
     assert!(refused.status == 400 && refused.body.contains("already_merged"), "{refused:?}");
 }
 

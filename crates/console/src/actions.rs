@@ -280,7 +280,7 @@ pub(crate) async fn perform(
             return Box::pin(customers::tagging::submit(context, form, act)).await;
         }
         FormAction::Export => {
-            return Ok(PageResponse::Download(Box::pin(downloads::export(visitor, &customer_id, Some(reason))).await?));
+            return Ok(PageResponse::Download(Box::pin(downloads::export(visitor, &customer_id, reason)).await?));
         }
         FormAction::CreateDraft => return Ok(PageResponse::Redirect(Box::pin(starters::create(visitor, form)).await?)),
         FormAction::RollOut | FormAction::Archive => Box::pin(journey::perform(visitor, form, act)).await?,

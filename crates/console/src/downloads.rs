@@ -33,13 +33,9 @@ pub(crate) async fn email_html(visitor: &ConsoleVisitor, address: &PageUrl) -> R
     Ok(([(CONTENT_SECURITY_POLICY, EMAIL_CSP)], Html(content.html)).into_response())
 }
 
-/// Exports a customer as JSON, which is safe from spreadsheet formula injection. With a reason, the export is recorded
-/// in the audit log.
-pub(crate) async fn export(
-    visitor: &ConsoleVisitor,
-    id: &str,
-    mut reason: Option<String>,
-) -> Result<Response, ConsoleError> {
+/// Exports a customer as JSON, which is safe from spreadsheet formula injection. The audit log records the reason.
+pub(crate) async fn export(visitor: &ConsoleVisitor, id: &str, reason: String) -> Result<Response, ConsoleError> {
+    let mut reason = Some(reason);
     let mut whole = pb::ExportCustomerResponse::default();
     let mut customers = visitor.api.customers();
     for _ in 0..PAGES_MAX {

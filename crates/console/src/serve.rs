@@ -103,7 +103,6 @@ async fn get_page(
         "preview" => editor::preview::html(&visitor, &address).await,
         "ranked" => pages::report::email::ranked_html(&visitor, &address).await,
         "patch" => downloads::patch(&visitor, &address).await,
-        "export" => downloads::export(&visitor, address.get("id"), None).await,
         _ => render_in_frame(&visitor, &address, pages::show(&visitor, &address)).await,
     };
     result.unwrap_or_else(|problem| problem.to_response(&visitor, &address, None))

@@ -54,7 +54,11 @@ async fn an_export_has_the_timeline_of_every_alias_until_it_expires() {
         assert!(expected.iter().any(has_entered), "{alias}");
     }
     assert_eq!(whole["timeline"], fixture.json("customer timeline old --limit 0").await["entries"]);
-    let download = curl(&[&format!("http://{}/console/export?id=old", fixture.node.http())], b"").await.json();
+    let console = format!("http://{}/console", fixture.node.http());
+    let page = curl(&[&format!("{console}/contact?id=old")], b"").await.body;
+    let token = page.split_once("name=\"token\" value=\"").unwrap().1.split('"').next().unwrap();
+    let form = format!("customer=old&reason=asked&token={token}");
+    let download = curl(&[&format!("{console}/export"), "--data", &form], b"").await.json();
     assert_eq!((&download["alias_timeline"], &download["truncated"]), (&whole["alias_timeline"], &json!(false)));
 
     fixture.advance("2026-08-01T00:00:00Z").await;
