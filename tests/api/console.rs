@@ -383,3 +383,26 @@ async fn operator_sees_pending_work_and_changes_before_a_node_failure() {
     let alarm = eventually("the alarm is shown", alarm).await;
     assert!(alarm.contains("Node 1 started") && alarm.contains("ops"), "{alarm}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_live_page_ends_with_its_session_or_its_key() {
+    let fixture = ConsoleFixture::start(1).await;
+    let key = fixture.admin.run("key create support --role approver").await;
+    for is_revoked in [false, true] {
+        let session = Session::sign_in(&fixture, &key).await.unwrap();
+        let headers = tempfile::NamedTempFile::new().unwrap();
+        let options = ["--dump-header", headers.path().to_str().unwrap()];
+        let live = session.request("live?of=/console/overview", &options);
+        let end = async {
+            let is_open = async || headers.as_file().metadata().unwrap().len().checked_sub(1);
+            eventually("the stream is open", is_open).await;
+            if is_revoked {
+                fixture.admin.run("key revoke support").await;
+            } else {
+                session.request("logout", &["--data", ""]).await;
+            }
+        };
+        let both = tokio::time::timeout(std::time::Duration::from_secs(20), async { tokio::join!(live, end) });
+        both.await.expect("the stream ends");
+    }
+}

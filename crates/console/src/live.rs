@@ -16,22 +16,30 @@ use crate::error::ConsoleError;
 use crate::frame;
 use crate::page_url::PageUrl;
 use crate::pages::{self, PageResponse};
-use crate::visitor::ConsoleVisitor;
+use crate::visitor::{ConsoleVisitor, HttpCaller};
 
 /// The pause between two renderings.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A stream ends after this. The browser then opens another one, which is authenticated again.
+/// How soon a stream ends after its user has logged out, or their API key was revoked.
+const ADMISSION_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A stream ends after this. The browser then opens another one.
 const STREAM_DURATION: Duration = Duration::from_mins(5);
 
 /// Limits the streams of one process to a quarter of its port's connections. Further pages get no live updates.
 static STREAM_PERMITS: Semaphore = Semaphore::const_new(64);
 
-pub(crate) fn watch(visitor: ConsoleVisitor, address: PageUrl) -> Result<Response, ConsoleError> {
+pub(crate) fn watch(caller: HttpCaller, visitor: ConsoleVisitor, address: PageUrl) -> Result<Response, ConsoleError> {
     let permit = STREAM_PERMITS
         .try_acquire()
         .map_err(|_| ConsoleError::new(StatusCode::TOO_MANY_REQUESTS, "too many pages are receiving live updates"))?;
     let stopped = visitor.api.node.stopped();
+    let logged_out = async move {
+        while caller.admit().is_ok() {
+            sleep(ADMISSION_INTERVAL).await;
+        }
+    };
     let end = Instant::now() + STREAM_DURATION;
     let changes =
         stream::unfold((visitor, address, String::new(), permit), move |(visitor, address, last, permit)| async move {
@@ -48,6 +56,6 @@ pub(crate) fn watch(visitor: ConsoleVisitor, address: PageUrl) -> Result<Respons
             }
             None
         });
-    Ok(([("x-accel-buffering", "no")], Sse::new(changes.take_until(stopped)).keep_alive(KeepAlive::default()))
-        .into_response())
+    let changes = changes.take_until(stopped).take_until(logged_out);
+    Ok(([("x-accel-buffering", "no")], Sse::new(changes).keep_alive(KeepAlive::default())).into_response())
 }

@@ -96,7 +96,7 @@ async fn get_page(
         Err(refusal) => return login::login_page(&caller, &refusal, &address).await,
     };
     let result = match page.as_str() {
-        "live" => live::watch(visitor.clone(), PageUrl::parse_local(address.get("of"))),
+        "live" => live::watch(caller, visitor.clone(), PageUrl::parse_local(address.get("of"))),
         "mail" => downloads::email_html(&visitor, &address).await,
         "insights.csv" => downloads::insights(&visitor, &address).await,
         "members.csv" => downloads::members(&visitor, &address).await,

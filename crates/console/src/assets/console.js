@@ -48,6 +48,11 @@ function follow(source) {
       latest = parse(JSON.parse(data));
       update();
     };
+    // The stream ends with the login. The login form then replaces the page.
+    stream.onerror = async () => {
+      const answer = await fetch(source, { method: "HEAD" }).catch(() => null);
+      if (answer?.status === 401) location.reload();
+    };
   }
 
   document.addEventListener("visibilitychange", listen);
