@@ -248,7 +248,7 @@ async fn session_works_on_all_nodes_until_its_key_ends_and_search_covers_all_sha
         fixture.admin.run("customer timeline ada").await.contains("Eve (key support) paused the customer: asked us")
     );
     let plain = curl(&[&fixture.console(1).replace("https", "http"), "--location"], b"").await;
-    assert!(plain.status == 401 && !plain.body.contains("<form"), "{plain:?}");
+    assert!(plain.status == 401 && plain.body.contains("<form"), "{plain:?}");
 
     let client = fixture.admin.client();
     let found = async |mut request: pb::SearchCustomersRequest| {

@@ -108,10 +108,11 @@ async fn each_role_has_exactly_its_listed_access() {
     let site: Value = admin.run("key create site --browser -o json").await.parse().unwrap();
     let site = TestCaller { key: site["secret"].as_str().map(str::to_owned), ..admin.clone() };
     admin.apply("{kind: Source, id: shop, webhook: {}, format: cloudevents}").await;
-    let plain = TestCaller { endpoint: admin.endpoint.replace("https", "http"), ..admin.clone() };
+    let local = TestCaller { endpoint: admin.endpoint.replace("https", "http"), ..admin.clone() };
     // Each with the roles whose methods they may call, or why they may call none.
     let mut callers = vec![
-        (plain, Err("TLS_REQUIRED")),
+        (TestCaller { key: None, ..local.clone() }, Err("KEY_REQUIRED")),
+        (local.with_key("create local --role ingest").await, Ok(vec![Ingest])),
         (TestCaller { key: None, ..admin.clone() }, Err("KEY_REQUIRED")),
         (site, Err("ROLE_REQUIRED")),
         (admin.with_key("create prometheus --metrics-only").await, Ok(vec![])),

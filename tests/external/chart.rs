@@ -180,7 +180,8 @@ async fn keys_work(release: &HelmRelease) {
         ("https", Some(OLD), true),
         ("https", Some(shop.as_str()), false),
         ("https", None, false),
-        ("http", Some(admin.as_str()), false),
+        ("http", Some(admin.as_str()), true),
+        ("http", None, false),
     ] {
         let url = format!("{scheme}://localhost:7400/baton.v1.CustomerService/Get");
         let reply = call(release, &url, key, &["--json", r#"{"customer_id": "ada"}"#]).await;

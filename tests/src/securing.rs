@@ -59,9 +59,9 @@ pub async fn secure_under_load(cluster: &mut LocalCluster) -> usize {
     goes_on().await;
     for endpoint in cluster.endpoints() {
         let refused =
-            eventually("plain text is refused", async || TestCaller::new(endpoint.clone()).try_run("list").await.err())
+            eventually("a key is required", async || TestCaller::new(endpoint.clone()).try_run("list").await.err())
                 .await;
-        assert!(refused.contains("TLS_REQUIRED"), "{refused}");
+        assert!(refused.contains("KEY_REQUIRED"), "{refused}");
     }
     assert!(!health(&admin).await.contains("unsecured"));
     drop(service);

@@ -5,7 +5,7 @@
 //! by holding connections open.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -161,13 +161,18 @@ impl Acceptor {
                 (stream, from, permit) = accept(&self.listener, &self.permits) => {
                     let address = Some(from.ip().to_canonical());
                     let is_over_limit = self.permits.available_permits() < OVER_LIMIT_MAX;
-                    let origin =
-                        ConnectionOrigin { address, is_over_limit, ..ConnectionOrigin::new(CallerTransport::Plain) };
+                    let transport = unencrypted_transport(from.ip());
+                    let origin = ConnectionOrigin { address, is_over_limit, ..ConnectionOrigin::new(transport) };
                     self.handshakes.spawn(self.config.clone().establish(stream, origin, permit));
                 }
             }
         }
     }
+}
+
+/// Returns the type of an unencrypted connection from this address.
+pub(crate) fn unencrypted_transport(from: IpAddr) -> CallerTransport {
+    if from.to_canonical().is_loopback() { CallerTransport::Local } else { CallerTransport::Plain }
 }
 
 async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> (TcpStream, SocketAddr, OwnedSemaphorePermit) {

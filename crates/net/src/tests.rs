@@ -230,3 +230,11 @@ async fn only_a_stale_socket_is_replaced() {
     drop(incoming);
     assert!(!path.exists());
 }
+
+#[test]
+fn only_a_loopback_address_is_local() {
+    for (address, is_local) in [("127.0.0.2", true), ("::1", true), ("::ffff:127.0.0.1", true), ("10.0.0.1", false)] {
+        let transport = listener::unencrypted_transport(address.parse().unwrap());
+        assert_eq!(transport, if is_local { CallerTransport::Local } else { CallerTransport::Plain }, "{address}");
+    }
+}

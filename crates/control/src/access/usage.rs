@@ -69,7 +69,7 @@ impl CallerUsage {
             false
         };
         let allowed_if_secured = call.method.requirement == AccessRequirement::Nothing
-            || (has_key && call.transport == CallerTransport::Tls);
+            || (has_key && call.transport != CallerTransport::Plain);
         let Some(from) = call.from.filter(|_| !allowed_if_secured) else { return };
         self.unsecured_callers.insert((from, call.method.path, has_key), now);
         if self.unsecured_callers.len() > UNSECURED_CALLERS_MAX

@@ -1,5 +1,5 @@
 //! Authenticates and authorises a call against the keyring, which is the node's copy of the cluster's API keys. A
-//! *secured* cluster requires TLS and a key, and an *open* cluster does not.
+//! *secured* cluster requires a key, and TLS from other machines. An *open* cluster does not.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,10 @@ const COMPLETE_KEYRING_AGE_MAX: Duration = Duration::from_secs(1);
 /// The type of connection on which a call arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CallerTransport {
-    /// Unencrypted TCP.
+    /// Unencrypted TCP from another machine.
     Plain,
+    /// Unencrypted TCP from a loopback address. It needs no TLS, but a proxy or another user may be calling.
+    Local,
     /// TLS.
     Tls,
     /// The Unix socket in the data directory. It needs no key, because a user who can open it can also read the data.

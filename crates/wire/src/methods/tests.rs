@@ -82,6 +82,8 @@ fn unsecured_cluster_serves_anonymous_callers_but_issues_them_no_keys() {
     for (path, transport, secret, open, closed) in [
         (APPLY, CallerTransport::Plain, None, "served", "plaintext"),
         (APPLY, CallerTransport::Plain, Some(1), "served", "plaintext"),
+        (APPLY, CallerTransport::Local, None, "served", "no_key"),
+        ("/v1/{call}", CallerTransport::Local, Some(1), "served", "served"),
         (APPLY, CallerTransport::Tls, None, "served", "no_key"),
         (APPLY, CallerTransport::Tls, Some(9), "unknown_key", "unknown_key"),
         (create, CallerTransport::Tls, None, "no_key", "no_key"),
