@@ -1,4 +1,5 @@
-//! A node's certificate and the certificate authorities (CAs) that it trusts, reloaded when their files change.
+//! A node's certificate and the certificate authorities (CAs) that it trusts. They come from files, and are reloaded
+//! when those change, or they are [managed](crate::managed).
 //!
 //! The files are accepted only as a working set. While a key has been replaced and its certificate has not, the old
 //! pair stays in use.
@@ -6,9 +7,10 @@
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
+use baton_model::time::saturating_add;
 use jiff::Timestamp;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{Resumption, WebPkiServerVerifier, verify_server_name};
@@ -18,6 +20,8 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, CommonState, Error, RootCertStore, ServerConfig};
 
+use crate::ca::{IssueError, IssuedCertificate};
+use crate::managed::CertificateRequest;
 use crate::pem::{PemFile, TlsError};
 
 /// A Unix time at which every certificate has expired.
@@ -43,15 +47,21 @@ pub enum PortProtocol {
     Grpc,
     /// HTTP/1.1, without a client certificate.
     Http,
-    /// HTTP/2, with a client certificate from a trusted CA.
+    /// HTTP/2, with a client certificate from a trusted CA. With managed certificates, a joining node has none yet.
     Peer,
 }
 
 /// A node's certificate, private key and trusted CAs.
 pub struct NodeCertificates {
-    files: CertificateFiles,
+    source: CertificateSource,
     loaded: RwLock<Arc<LoadedTls>>,
     generation: AtomicU64,
+}
+
+enum CertificateSource {
+    Files(CertificateFiles),
+    /// The cluster CA, and the last request with the time at which it was issued.
+    Managed(IssuedCertificate, Mutex<(CertificateRequest, Timestamp)>),
 }
 
 /// A certificate with its intermediate ones.
@@ -77,21 +87,61 @@ struct LoadedTls {
 impl NodeCertificates {
     /// Reads the files, and refuses a certificate that another node would refuse.
     pub fn load(files: CertificateFiles) -> Result<Arc<Self>, TlsError> {
-        let loaded = LoadedTls::from_pem(files.read()?, files.host.as_deref())?;
-        Ok(Arc::new(Self { files, loaded: RwLock::new(Arc::new(loaded)), generation: AtomicU64::new(0) }))
+        let pem_files = files.read()?;
+        Self::new(CertificateSource::Files(files), pem_files)
+    }
+
+    /// Issues a managed certificate with the cluster CA.
+    pub fn issue(cluster_ca: IssuedCertificate, request: CertificateRequest) -> Result<Arc<Self>, IssueError> {
+        let now = now();
+        let pem_files = request.issue(&cluster_ca, now)?;
+        Ok(Self::new(CertificateSource::Managed(cluster_ca, Mutex::new((request, now))), pem_files)?)
+    }
+
+    fn new(source: CertificateSource, pem_files: [PemFile; 3]) -> Result<Arc<Self>, TlsError> {
+        let loaded = RwLock::new(Arc::new(LoadedTls::from_pem(pem_files, &source)?));
+        Ok(Arc::new(Self { source, loaded, generation: AtomicU64::new(0) }))
+    }
+
+    /// Returns the cluster CA if the certificate is managed.
+    pub fn cluster_ca(&self) -> Option<&IssuedCertificate> {
+        match &self.source {
+            CertificateSource::Files(_) => None,
+            CertificateSource::Managed(cluster_ca, _) => Some(cluster_ca),
+        }
     }
 
     /// Reads the files again, and returns whether they have changed. After an error the previous ones stay in use.
     /// Blocks on I/O.
     pub fn reload(&self) -> Result<bool, TlsError> {
-        let read = self.files.read()?;
+        let CertificateSource::Files(files) = &self.source else { return Ok(false) };
+        let read = files.read()?;
         if read == self.loaded().pem_files {
             return Ok(false);
         }
-        let loaded = LoadedTls::from_pem(read, self.files.host.as_deref())?;
+        self.replace(read).map(|()| true)
+    }
+
+    /// Issues a managed certificate again if the request has changed, or half of its lifetime has passed. Returns
+    /// whether it did.
+    pub fn renew(&self, request: CertificateRequest) -> Result<bool, IssueError> {
+        let CertificateSource::Managed(cluster_ca, last) = &self.source else { return Ok(false) };
+        let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
+        let (issued, issued_at) = &*last;
+        let now = now();
+        if *issued == request && now < saturating_add(*issued_at, request.lifetime / 2) {
+            return Ok(false);
+        }
+        self.replace(request.issue(cluster_ca, now)?)?;
+        *last = (request, now);
+        Ok(true)
+    }
+
+    fn replace(&self, pem_files: [PemFile; 3]) -> Result<(), TlsError> {
+        let loaded = LoadedTls::from_pem(pem_files, &self.source)?;
         *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
         self.outdate_connections();
-        Ok(true)
+        Ok(())
     }
 
     /// Returns when the node's certificate, an intermediate one that it depends on, or its CA expires.
@@ -146,7 +196,10 @@ impl NodeCertificates {
 
 impl fmt::Debug for NodeCertificates {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.files.fmt(f)
+        match &self.source {
+            CertificateSource::Files(files) => files.fmt(f),
+            CertificateSource::Managed(..) => f.write_str("Managed"),
+        }
     }
 }
 
@@ -157,14 +210,18 @@ impl CertificateFiles {
 }
 
 impl LoadedTls {
-    fn from_pem(from: [PemFile; 3], host: Option<&str>) -> Result<Self, TlsError> {
+    fn from_pem(from: [PemFile; 3], source: &CertificateSource) -> Result<Self, TlsError> {
         let [certificate, key, authority] = &from;
         let chain = certificate.certificates()?;
         let secret = key.key()?;
         let roots = Arc::new(authority.root_store()?);
         let provider = crypto_provider();
-        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider)).build();
-        let verifier = verifier.map_err(|error| authority.error(error))?;
+        let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
+        let (verifier, host) = match source {
+            CertificateSource::Files(files) => (verifier, files.host.as_deref()),
+            CertificateSource::Managed(..) => (verifier.allow_unauthenticated(), None),
+        };
+        let verifier = verifier.build().map_err(|error| authority.error(error))?;
         let own = CertificateChain { leaf: chain[0].clone(), intermediates: chain[1..].to_vec() };
         let refused = |error: Error| certificate.error(explain(&error));
         verifier.verify_client_cert(&own.leaf, &own.intermediates, UnixTime::now()).map_err(refused)?;
@@ -250,7 +307,8 @@ pub(crate) fn explain(error: &Error) -> String {
     match error {
         Error::InconsistentKeys(_) => "the certificate does not match the private key".to_owned(),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "the certificate is not signed by a trusted CA (tls.ca for a node, --ca for a command)".to_owned()
+            "the certificate is not signed by a trusted CA (tls.ca or the join token for a node, --ca for a command)"
+                .to_owned()
         }
         Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. }) => {
             format!("the certificate expired at {}: renew it", instant(*not_after).unwrap_or_default())
@@ -261,6 +319,11 @@ pub(crate) fn explain(error: &Error) -> String {
         Error::InvalidCertificate(error) => error.to_string(),
         error => error.to_string(),
     }
+}
+
+/// The time by which rustls judges certificates.
+fn now() -> Timestamp {
+    instant(UnixTime::now()).unwrap_or_default()
 }
 
 fn instant(time: UnixTime) -> Option<Timestamp> {

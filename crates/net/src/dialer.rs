@@ -53,12 +53,19 @@ pub enum Dialer {
     Tls(TrustedCas),
     /// Mutual TLS with the node that advertises this address, even if another address is dialled to reach it.
     Peer(PeerTls, String),
+    /// Like `Peer`, for a joining node that has no certificate yet.
+    Seed(TrustedCas, String),
 }
 
 impl TrustedCas {
     /// Trusts the CAs in a PEM file.
     pub fn from_file(path: &Path) -> Result<Self, TlsError> {
         Ok(Self::from_roots(PemFile::read(path)?.root_store()?))
+    }
+
+    /// Trusts the cluster CA with this PEM certificate.
+    pub fn from_cluster_ca(certificate: String) -> Result<Self, TlsError> {
+        Ok(Self::from_roots(PemFile::of_cluster_ca(certificate).root_store()?))
     }
 
     /// Trusts the CAs of the operating system.
@@ -116,6 +123,7 @@ impl Dialer {
                 ConnectionOrigin::new(CallerTransport::Socket),
             )),
             Self::Tls(TrustedCas(config)) => handshake(tcp(address).await?, config, address).await,
+            Self::Seed(TrustedCas(config), advertised) => handshake(tcp(address).await?, config, &advertised).await,
             Self::Peer(tls, advertised) => tls.dial(address, &advertised).await,
         }
     }
@@ -176,7 +184,7 @@ async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) 
         match error.get_ref().and_then(|cause| cause.downcast_ref()) {
             None | Some(rustls::Error::InvalidMessage(_)) => io::Error::new(
                 io::ErrorKind::Unsupported,
-                "the server did not respond with TLS: check that its configuration has a `tls` section",
+                "the server did not respond with TLS: check that its cluster is secured, or that it has a `tls` section",
             ),
             Some(cause) => io::Error::other(explain(cause)),
         }

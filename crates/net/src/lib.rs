@@ -7,7 +7,8 @@
 //!
 //! A listener detects TLS from the first byte of a connection, so one port accepts both TLS and plaintext. Open
 //! connections between nodes are rechecked periodically, and are closed if a new handshake would reject the peer's
-//! certificate. [`CertificateAuthority`] is a certificate authority that issues node certificates.
+//! certificate. [`CertificateAuthority`] is a certificate authority that issues node certificates. Without files, a
+//! node issues its own from a [`CertificateRequest`].
 //!
 //! This crate must not make authorisation decisions.
 
@@ -16,6 +17,7 @@ mod certificates;
 mod connection;
 mod dialer;
 mod listener;
+mod managed;
 mod pem;
 mod socket;
 
@@ -24,6 +26,7 @@ pub use certificates::{CertificateChain, CertificateFiles, NodeCertificates, Por
 pub use connection::{CheckedConnection, ConnectionOrigin, ConnectionVerdict};
 pub use dialer::{Dialer, PeerTls, TlsStream, TrustedCas, was_not_sent};
 pub use listener::{IncomingConnections, ListenerConfig};
+pub use managed::{CertificateRequest, client_ca_file, node_host};
 pub use pem::TlsError;
 pub use socket::listen_on_socket;
 

@@ -33,6 +33,11 @@ impl PemFile {
         Ok(Self { path: path.to_owned(), text })
     }
 
+    /// Wraps text that comes from a cluster's own CA instead of a file.
+    pub(crate) fn of_cluster_ca(text: String) -> Self {
+        Self { path: "the cluster's CA".into(), text }
+    }
+
     /// Parses the certificates, and fails if there are none.
     pub(crate) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let all = CertificateDer::pem_slice_iter(self.text.as_bytes()).collect::<Result<Vec<_>, _>>().ok();

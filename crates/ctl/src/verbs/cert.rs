@@ -124,7 +124,7 @@ impl From<IssueError> for CliError {
     fn from(error: IssueError) -> Self {
         match error {
             IssueError::Host(_) => Self::usage(error.to_string(), ""),
-            IssueError::Key(_) => {
+            IssueError::Key(_) | IssueError::Unusable(_) => {
                 Self::new(CliExit::Failed, error.to_string(), "use a CA that was created by `baton cert ca`")
             }
         }

@@ -30,7 +30,7 @@ pub const FRAMEWORKS: &[Framework] = &[
     row(&["hyper"],                                                &["baton-providers", "tests"]),
     row(&["http-body-util"],                                       &["baton-providers", "baton-rpc", "tests"]),
     row(&["hyper-util"],                                           &["baton-providers", "baton-net", "tests"]),
-    row(&["rcgen", "rustls-native-certs", "tokio-rustls"],         &["baton-net"]),
+    row(&["p256", "rcgen", "rustls-native-certs", "tokio-rustls"], &["baton-net"]),
     row(&["clap"],                                                 &["baton", "baton-bench", "baton-ctl", "baton-local-cluster", "xtask", "baton-files"]),
     row(&["clap_complete"],                                        &["baton"]),
     row(&["lettre", "standardwebhooks"],                           &["baton-providers"]),
