@@ -10,7 +10,7 @@ shift
 client=$1
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$directory"' EXIT
 export BATON__STORAGE__DIR=$directory/data BATON_ENDPOINT=unix:$directory/data/admin.sock BATON__TELEMETRY__FILTER=error
-export BATON__NODE__{GRPC,PEER,HTTP}=127.0.0.1:0
+export BATON__NODE__{GRPC,PEER,HTTP}=127.0.0.1:0 BATON__NODE__INSECURE_PLAINTEXT=true
 
 ticks() { awk '{print $14 + $15}' "/proc/$node/stat"; }
 

@@ -72,7 +72,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     // Messages with secrets have redacting `Debug` implementations in `pb/secret.rs`.
     messages.skip_debug([
         ".baton.peer.v1.JoinRequest",
+        ".baton.peer.v1.JoinResponse",
         ".baton.admin.v1.InitResponse",
+        ".baton.admin.v1.JoinToken",
         ".baton.admin.v1.IssuedKey",
         ".baton.v1.InboxKey",
         ".baton.v1.ListInboxRequest",

@@ -13,6 +13,7 @@ fn start_error(directory: &Path, script: &str, environment: &[(&str, String)]) -
     for port in ["GRPC", "PEER", "HTTP"] {
         command.env(format!("BATON__NODE__{port}"), "127.0.0.1:0");
     }
+    command.env("BATON__NODE__INSECURE_PLAINTEXT", "true");
     let ended = command.envs(environment.iter().map(|(name, value)| (name, value))).output().unwrap();
     let output = String::from_utf8(ended.stderr).unwrap();
     assert_eq!(ended.status.code(), Some(1), "{output}");
@@ -58,4 +59,16 @@ fn a_limit_on_files_that_is_too_low_comes_with_the_number_to_set() {
     let output = start_error(directory.path(), "ulimit -n 200; exec \"$0\" serve --init", &[]);
     assert!(output.contains("the open file limit is 200,") && output.contains("`ulimit -n 65536`"), "{output}");
     assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "nothing was begun");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unsecured_cluster_starts_only_with_the_setting_that_accepts_it() {
+    let mut node = NodeProcess::start().await;
+    node.stop().await;
+    let default = [("BATON__NODE__INSECURE_PLAINTEXT", "false".to_owned())];
+    for command in ["serve", "config check"] {
+        let script = format!("\"$0\" {command} --config node.toml || exit 1");
+        let output = start_error(node.sink().parent().unwrap(), &script, &default);
+        assert!(output.contains("node.insecure_plaintext = true") && output.contains("To secure it"), "{output}");
+    }
 }

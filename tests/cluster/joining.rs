@@ -45,6 +45,7 @@ async fn wrong_token_is_reported_with_a_remedy() {
         ("CLUSTER__ID", cluster.cluster_id().unwrap().to_owned()),
         ("CLUSTER__JOIN_TOKEN", "wrong".to_owned()),
         ("CLUSTER__SEEDS", format!("[\"{}\"]", cluster.node(1).peer())),
+        ("NODE__INSECURE_PLAINTEXT", "true".to_owned()),
         ("NODE__GRPC", "127.0.0.1:0".to_owned()),
         ("NODE__PEER", "127.0.0.1:0".to_owned()),
         ("NODE__HTTP", "127.0.0.1:0".to_owned()),

@@ -57,6 +57,7 @@ fn generated_settings(config: &LocalClusterConfig, context: &LocalNodeContext<'_
     node.insert("zone".to_owned(), Value::String(format!("zone-{}", context.number)));
     node.insert("grpc".to_owned(), text(&context.grpc));
     node.insert("http".to_owned(), text(&context.http));
+    node.insert("insecure_plaintext".to_owned(), Value::Boolean(!config.secured));
     let mut cluster = Table::new();
     cluster.insert("shard_count".to_owned(), Value::Integer(config.shard_count.into()));
     let known = [("id", context.cluster_id), ("join_token", context.join_token)];

@@ -56,6 +56,7 @@ pub(super) fn check(config: &Config) -> Result<(), NodeConfigError> {
         return refuse("cluster.seeds", "too short", advice);
     }
     check_range("node.capacity", config.node.capacity, 1..=CAPACITY_MAX)?;
+    check_range("node.certificate_minutes", config.node.certificate_minutes, 1..=365 * 24 * 60)?;
     check_range("clock.time_scale", config.clock.time_scale, 1..=1_000_000)?;
     if config.clock.time_scale != 1 && config.clock.test_start.is_some() {
         let advice = "clock.test_start freezes customer time, so set only one of the two";
@@ -71,11 +72,6 @@ pub(super) fn check(config: &Config) -> Result<(), NodeConfigError> {
     check_range("limits.request_seconds", config.limits.request_seconds, 1..=3_600)?;
     if let Some(key) = config.tls.missing_key() {
         return refuse(key, "missing", "TLS requires `certificate`, `key` and `ca`; create them with `baton cert`");
-    }
-    if let Some((key, address)) = config.node.exposed_plaintext_listener().filter(|_| !config.tls.is_on()) {
-        let advice = "other machines could connect to this address without encryption; add a `tls` section, listen on \
-            127.0.0.1, or set node.insecure_plaintext";
-        return refuse(key, address, advice);
     }
     Ok(())
 }

@@ -53,6 +53,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use baton_actors::ActorsConfig;
+use baton_model::access::CompleteJoinToken;
 use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_providers::Secret;
@@ -102,7 +103,8 @@ pub struct Config {
 pub struct ClusterConfig {
     /// 32 hexadecimal digits, or empty for a random id. A fixed id makes send ids repeatable, as in the demo.
     pub id: String,
-    /// The secret that lets this node join a cluster, as `baton cluster token` shows it. Requires `id` and `seeds`.
+    /// The secret that lets this node join a cluster, as `baton cluster token` shows it. The token of a cluster with
+    /// managed certificates also supplies `id` and `seeds`.
     #[serde(serialize_with = "delivery::masked_if_set", deserialize_with = "non_empty_secret")]
     pub join_token: Option<Secret>,
     /// The peer addresses of nodes to join through, as `host:port`. Unused once the node has joined.
@@ -158,6 +160,23 @@ impl Default for ClusterConfig {
 }
 
 impl ClusterConfig {
+    /// Adds the id and the seeds that the join token contains, if it does.
+    fn complete_from_token(&mut self) -> Result<(), NodeConfigError> {
+        let refuse = |message: String| NodeConfigError::new("cluster.join_token", message);
+        let token = CompleteJoinToken::parse(self.join_token.as_ref().map_or_default(Secret::expose));
+        let Some(token) = token.map_err(|error| refuse(error.to_string()))? else { return Ok(()) };
+        if !self.id.is_empty() && self.id.parse() != Ok(token.cluster) {
+            return Err(refuse(format!("belongs to cluster {}: remove cluster.id, or correct it", token.cluster)));
+        }
+        self.id = token.cluster.to_string();
+        for seed in token.seeds {
+            if !self.seeds.contains(&seed) {
+                self.seeds.push(seed);
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the configured number of shards, or `None` at the default, where the node accepts the cluster's number.
     pub fn chosen_shard_count(&self) -> Option<u32> {
         (self.shard_count != Self::default().shard_count).then_some(self.shard_count)
@@ -265,6 +284,11 @@ impl Default for ActorsSection {
 }
 
 impl Config {
+    /// Whether a cluster that this node initialises is secured.
+    pub fn starts_secured(&self) -> bool {
+        self.tls.is_on() || !self.node.insecure_plaintext
+    }
+
     /// The bounds of the actors, as several sections set them.
     pub fn actors(&self) -> ActorsConfig {
         let section = &self.actors;

@@ -30,8 +30,12 @@ pub struct NodeConfig {
     pub advertise_grpc: String,
     /// Maps advertised addresses to the addresses to dial instead, for a forwarder, a relay or differing names.
     pub dial: BTreeMap<String, String>,
-    /// Allows plain text on an address that other machines can reach.
+    /// Lets the node initialise or belong to a cluster that is not secured. It has no effect in a secured one.
     pub insecure_plaintext: bool,
+    /// Further DNS names and IP addresses for a managed certificate, such as that of a load balancer.
+    pub certificate_names: Vec<String>,
+    /// How long a managed certificate is valid. The node renews it after half of that.
+    pub certificate_minutes: u32,
 }
 
 impl Default for NodeConfig {
@@ -46,21 +50,13 @@ impl Default for NodeConfig {
             dial: BTreeMap::new(),
             http: SocketAddr::from(([127, 0, 0, 1], 7402)),
             insecure_plaintext: false,
+            certificate_names: Vec::new(),
+            certificate_minutes: 30 * 24 * 60,
         }
     }
 }
 
 impl NodeConfig {
-    /// Returns the key and address of a listener that other machines can reach in plain text, unless that is allowed.
-    pub fn exposed_plaintext_listener(&self) -> Option<(&'static str, SocketAddr)> {
-        if self.insecure_plaintext {
-            return None;
-        }
-        [("node.grpc", self.grpc), ("node.peer", self.peer), ("node.http", self.http)]
-            .into_iter()
-            .find(|(_, address)| !address.ip().is_loopback())
-    }
-
     /// Advertises host names as they were written, because the address of a name can change. `raw_value` returns the
     /// configured string for a key of this section.
     pub(super) fn advertise_names(&mut self, raw_value: impl Fn(&str) -> Option<String>) {

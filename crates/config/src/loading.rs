@@ -58,6 +58,7 @@ impl LoadedConfig {
         }
         secret_files::read(&mut raw, secret_files::credentials_directory().as_deref())?;
         let mut config: Config = read(&raw)?;
+        config.cluster.complete_from_token().map_err(|error| error.with_origin_from(&raw))?;
         check(&config).map_err(|error| error.with_origin_from(&raw))?;
         config.node.advertise_names(|key| match &raw.find(&format!("node.{key}"))?.data {
             RawData::Text(address) => Some(address.clone()),

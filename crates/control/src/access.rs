@@ -20,7 +20,7 @@ use baton_model::access::{
 };
 use baton_model::ids::NodeId;
 use baton_model::redaction::SignedLinks;
-use baton_net::{NodeCertificates, PeerTls};
+use baton_net::{IssuedCertificate, NodeCertificates, PeerTls, node_host};
 use baton_ports::clock::Clock;
 use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
 use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, UNSUBSCRIBE, VIEW};
@@ -44,7 +44,7 @@ pub const SOCKET_FILE: &str = "admin.sock";
 
 /// Decides which clients and nodes may call this node.
 pub struct NodeGatekeeper {
-    /// The TLS certificates, if any are configured.
+    /// The TLS certificates, configured or managed.
     pub certificates: Option<Arc<NodeCertificates>>,
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
@@ -117,6 +117,11 @@ impl NodeGatekeeper {
     /// Returns the TLS settings for calls to other nodes, or `None` without certificates.
     pub fn peer_tls(&self) -> Option<PeerTls> {
         Some(PeerTls { certificates: self.certificates.clone()?, is_required: Arc::clone(&self.is_secured) })
+    }
+
+    /// The cluster's CA, if this node's certificate is managed.
+    pub fn cluster_ca(&self) -> Option<&IssuedCertificate> {
+        self.certificates.as_ref()?.cluster_ca()
     }
 
     /// A node's current peer address, if this node knows it.
@@ -236,7 +241,7 @@ impl Gatekeeper for NodeGatekeeper {
             self.unknown_node_called.notify_one();
             return NodeListing::Unknown;
         };
-        NodeListing::Member(address)
+        NodeListing::Member(if self.cluster_ca().is_some() { node_host(node) } else { address })
     }
 }
 

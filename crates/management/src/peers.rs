@@ -76,7 +76,7 @@ impl pb::peer_service_server::PeerService for PeerService {
     async fn join(&self, request: Request<pb::JoinRequest>) -> Result<Response<pb::JoinResponse>, Status> {
         let system = &self.leadership.system;
         grpc_response(join::handle_join(&self.forwarder, request, |request| {
-            system.join(request, &self.forwarder.peers)
+            system.join(request, &self.forwarder.peers, self.keys.guard.cluster_ca())
         }))
         .await
     }

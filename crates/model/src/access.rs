@@ -6,12 +6,14 @@
 
 mod admission;
 mod browser;
+mod join_token;
 mod keyring;
 mod method;
 mod role;
 
 pub use admission::{AccessError, AccessRequest, CallerTransport, Principal, SsoUser};
 pub use browser::{BrowserKeySettings, ParseOriginError, SigningSecret, WebOrigin};
+pub use join_token::{CompleteJoinToken, DamagedJoinTokenError};
 pub use keyring::{ApiKey, KEY_PREFIX, KeyHash, Keyring, KeyringError};
 pub use method::{AccessRequirement, MethodAccess};
 pub use role::{ParseRoleError, Role};

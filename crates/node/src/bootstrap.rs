@@ -37,10 +37,18 @@ pub(crate) async fn load_or_create_identity(
     mode: BootstrapMode,
     certificates: Option<&Arc<NodeCertificates>>,
 ) -> Result<NodeIdentity, StartError> {
-    if let Some(identity) = NodeIdentity::read(&config.storage.dir)? {
-        check_existing(config, &identity)?;
-        return Ok(identity);
-    }
+    let identity = match NodeIdentity::read(&config.storage.dir)? {
+        Some(identity) => identity,
+        None => create_identity(config, mode, certificates).await?,
+    };
+    check_identity(config, &identity).map(|()| identity)
+}
+
+async fn create_identity(
+    config: &Config,
+    mode: BootstrapMode,
+    certificates: Option<&Arc<NodeCertificates>>,
+) -> Result<NodeIdentity, StartError> {
     match mode {
         BootstrapMode::SingleNode => {
             Ok(initialise(config, &BootstrapRequest { nodes: 1, cluster: None, by: SYSTEM_ACTOR.to_owned() })?.0)
@@ -67,14 +75,17 @@ pub(crate) async fn load_or_create_identity(
 /// Rejects a configuration that [`load_or_create_identity`] would reject.
 pub(crate) fn check(config: &Config) -> Result<(), StartError> {
     match NodeIdentity::read(&config.storage.dir) {
-        Ok(Some(identity)) => check_existing(config, &identity),
+        Ok(Some(identity)) => check_identity(config, &identity),
         // Disk errors are ignored, because the check may run on another machine than the node.
-        Ok(None) | Err(_) if config.cluster.join_token.is_some() => Ok(check_join_config(&config.cluster)?),
+        Ok(None) | Err(_) if config.cluster.join_token.is_some() => Ok(check_join_config(config)?),
         Ok(None) | Err(_) => Ok(()),
     }
 }
 
-fn check_existing(config: &Config, identity: &NodeIdentity) -> Result<(), StartError> {
+fn check_identity(config: &Config, identity: &NodeIdentity) -> Result<(), StartError> {
     identity.check(&config.cluster)?;
-    if identity.closed && !config.tls.is_on() { Err(StartError::NoCertificate) } else { Ok(()) }
+    if identity.closed && identity.cluster_ca.is_none() && !config.tls.is_on() {
+        return Err(StartError::NoCertificate);
+    }
+    if identity.closed || config.node.insecure_plaintext { Ok(()) } else { Err(StartError::Unsecured) }
 }

@@ -41,6 +41,16 @@ pub enum StartError {
          section to the configuration"
     )]
     NoCertificate,
+    /// The node cannot issue its managed certificate.
+    #[error("cannot issue a certificate for node.advertise_peer, node.advertise_grpc and node.certificate_names")]
+    Issue(#[from] baton_net::IssueError),
+    /// The cluster is not secured, and the configuration does not accept that.
+    #[error(
+        "this node's cluster is not secured, so anyone who reaches it can read and change all data. To keep it so, set \
+         node.insecure_plaintext = true. To secure it, set that for now, follow `Secure a running cluster` in \
+         docs/operations/security.md, and then remove it"
+    )]
+    Unsecured,
     /// The Raft log cannot be used.
     #[error(transparent)]
     Log(#[from] baton_storage::log::error::OpenLogError),
@@ -126,6 +136,7 @@ impl From<BootstrapError> for StartError {
         match error {
             BootstrapError::Directory { path, source } => Self::Directory { path, source },
             BootstrapError::Identity(error) => Self::Identity(error),
+            BootstrapError::Authority(error) => Self::Issue(error),
             BootstrapError::InvalidConfig { .. } | BootstrapError::Refused { .. } => Self::Join(error),
         }
     }

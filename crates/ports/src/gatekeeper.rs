@@ -52,7 +52,7 @@ pub struct IncomingCall {
 /// The status of a node id in the cluster's node table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NodeListing {
-    /// A current node, with its peer address.
+    /// A current node, with the host or the peer address that its certificate must name.
     Member(String),
     /// The node was removed from the cluster.
     Removed,

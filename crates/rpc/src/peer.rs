@@ -26,8 +26,8 @@ pub mod suppressions;
 pub mod system;
 pub mod transport;
 
-pub(crate) use admission::PeerAdmission;
 pub use admission::PeerRefusal;
+pub(crate) use admission::{JOIN_PATH, PeerAdmission};
 pub use channels::{PeerChannels, PeerIdentity};
 
 use std::error::Error;

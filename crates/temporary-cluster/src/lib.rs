@@ -44,6 +44,7 @@ impl TemporaryCluster {
             return Self::spawn(&config, count, directory, secrets, false).await;
         }
         config.storage.dir = directory.join(Self::IN_PROCESS_DIR);
+        config.node.insecure_plaintext = true;
         let node = RunningNode::start(config, BootstrapMode::SingleNode).await.context("cannot start the node")?;
         node.ready().await;
         Ok(Self::InProcess(Box::new(node)))

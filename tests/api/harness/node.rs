@@ -232,6 +232,7 @@ fn launch(directory: &Path, launcher: &[String]) -> (Child, PathBuf) {
     let args = launcher.iter().map(OsStr::new).chain([baton().as_os_str()]).collect::<Vec<_>>();
     let mut command = Command::new(args[0]);
     command.args(&args[1..]).args(["serve", "--init", "--config", "node.toml"]).current_dir(directory);
+    command.env("BATON__NODE__INSECURE_PLAINTEXT", "true");
     // Marketing email needs a public URL. An empty section `[public]` starts a node without one.
     let config = std::fs::read_to_string(directory.join("node.toml")).unwrap_or_default();
     if !["public.url", "[public]", "public = "].iter().any(|key| config.contains(key)) {

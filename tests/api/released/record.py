@@ -27,6 +27,7 @@ Json = Any
 
 CONFIG = """\
 [node]
+insecure_plaintext = true
 grpc = "127.0.0.1:0"
 peer = "127.0.0.1:0"
 http = "127.0.0.1:0"

@@ -19,7 +19,7 @@ process.on("exit", () => node.kill("SIGKILL"));
 
 function start(perSecond) {
   writeFileSync("node.toml", `
-    node = {grpc = "${grpc}", peer = "${peer}", http = "${http}"}
+    node = {grpc = "${grpc}", peer = "${peer}", http = "${http}", insecure_plaintext = true}
     cluster.shard_count = 2
     public.url = "https://news.shop.example"
     storage.dir = "data"

@@ -14,7 +14,7 @@ const secret = "a-secret-for-this-test";
 
 // Messages go to a file. The other providers only receive.
 writeFileSync("node.toml", `
-  node = {grpc = "${grpc}", peer = "${peer}", http = "${http}"}
+  node = {grpc = "${grpc}", peer = "${peer}", http = "${http}", insecure_plaintext = true}
   public = {listen = "${outside}", url = "http://${outside}"}
   embeddings = {url = "http://${embeddings}/v1", timeout_ms = 2000}
   cluster.shard_count = 2

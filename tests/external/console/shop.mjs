@@ -36,7 +36,7 @@ provider.use((_, next) => identityProvider.ready.then(next));
 provider.listen(ports[4], "127.0.0.1").unref();
 
 writeFileSync("node.toml", `
-node = {grpc = "${grpc}", peer = "${peer}", http = "${http}"}
+node = {grpc = "${grpc}", peer = "${peer}", http = "${http}", insecure_plaintext = true}
 public = {listen = "${pages}", url = "http://${pages}"}
 cluster.shard_count = 2
 storage.dir = "data"

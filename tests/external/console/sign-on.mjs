@@ -55,7 +55,7 @@ async function logOut(page) {
 async function tryProvider(name, users) {
   const settings = manual.split(`**${name}.**`)[1].match(/```toml\n([^`]*)/)[1];
   writeFileSync("node.toml", `
-node = {grpc = "${grpc}", peer = "${peer}", http = "${http}"}
+node = {grpc = "${grpc}", peer = "${peer}", http = "${http}", insecure_plaintext = true}
 cluster.shard_count = 1
 storage.dir = "${name}"
 ${settings.replace(/issuer = .*/, `issuer = "http://${identity}"`)}

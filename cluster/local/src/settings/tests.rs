@@ -36,6 +36,7 @@ shard_count = 12
 advertise_peer = "127.0.0.1:20003"
 grpc = "127.0.0.1:20001"
 http = "127.0.0.1:20002"
+insecure_plaintext = true
 peer = "127.0.0.1:20003"
 zone = "zone-2"
 
@@ -68,6 +69,7 @@ shard_count = 12
 advertise_peer = "127.0.0.1:20003"
 grpc = "127.0.0.1:20001"
 http = "127.0.0.1:20002"
+insecure_plaintext = true
 peer = "127.0.0.1:20003"
 zone = "zone-2"
 
@@ -104,6 +106,7 @@ shard_count = 12
 advertise_peer = "127.0.0.1:20003"
 grpc = "127.0.0.1:20001"
 http = "127.0.0.1:20002"
+insecure_plaintext = true
 peer = "127.0.0.1:20003"
 zone = "one"
 

@@ -134,9 +134,7 @@ impl DevArgs {
         };
         let channel = |id: &String| (id.clone(), ChannelConfig { providers: vec![PROVIDER.to_owned()] });
         let mut own = Config {
-            // Allow plaintext on any address that the user chooses for a temporary node.
-            node: NodeConfig { peer: ANY_PORT.into(), insecure_plaintext: true, ..NodeConfig::default() },
-
+            node: NodeConfig { peer: ANY_PORT.into(), ..NodeConfig::default() },
             delivery: DeliveryConfig {
                 providers: BTreeMap::from([(PROVIDER.to_owned(), provider.clone())]),
                 channels: self.channels.iter().map(channel).collect(),

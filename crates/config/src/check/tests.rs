@@ -75,7 +75,7 @@ fn range_errors_name_the_key_and_the_expected_value() {
             "[delivery.channels.email]\nproviders = [\"relay\"]",
             "expected a provider that is configured under delivery.providers",
         ),
-        ("[node]\ngrpc = \"0.0.0.0:7400\"", "node.insecure_plaintext"),
+        ("[node]\ncertificate_minutes = 0", "node.certificate_minutes"),
     ];
     for (toml, expected) in table {
         let error = load(toml).unwrap_err();

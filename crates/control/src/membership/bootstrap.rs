@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use baton_config::address::{AdvertisedAddresses, host_and_port};
 use baton_config::{ClusterConfig, Config};
+use baton_model::access::{CompleteJoinToken, DamagedJoinTokenError};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId};
-use baton_net::{NodeCertificates, PeerTls};
+use baton_net::{CertificateAuthority, IssueError, NodeCertificates, PeerTls, TrustedCas};
 use baton_rpc::peer::channels::{PeerChannels, PeerIdentity};
 use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinResponse, JoinToken};
 use baton_rpc::server::bootstrap::{BootstrapRequest, BootstrapResponse};
@@ -19,7 +20,7 @@ use tokio::net::TcpListener;
 
 use super::address_proof;
 use super::identity::{IdentityError, InitSettings, NodeIdentity, StoredJoinToken};
-use super::join_secrets::{generate_token, hash, load_or_create_nonce};
+use super::join_secrets::{generate_token, hash, load_or_create_nonce, shown_token};
 use crate::system::initialisation::{FIRST_NODE, FIRST_REPLICA};
 
 /// The delay between two rounds of join requests to the seeds.
@@ -33,10 +34,14 @@ const STALE_TOKEN_ADVICE: &str = "If that cluster no longer exists, delete clust
                                   join.env, .env or a Kubernetes secret), restart this node and run `baton cluster \
                                   init`";
 
+/// Why a node refuses to send its join token to a seed that it cannot verify.
+const NO_CA_IN_TOKEN: &str = "cluster.join_token names no CA, so it would be sent unencrypted: add a `tls` section if \
+                              the cluster has its own certificates, or set node.insecure_plaintext if it is not secured";
+
 /// How often the first seed checks whether all other seeds belong to no cluster.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Why a node cannot join a cluster.
+/// Why a node cannot initialise or join a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
     /// The node's configuration does not allow it to join.
@@ -64,13 +69,16 @@ pub enum BootstrapError {
     /// Its identity cannot be written.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// The cluster's CA cannot be created.
+    #[error(transparent)]
+    Authority(#[from] IssueError),
 }
 
 /// Initialises a cluster on an empty disk. Returns this node's identity, and what other nodes need to join.
 pub fn initialise(
     config: &Config,
     request: &BootstrapRequest,
-) -> Result<(NodeIdentity, BootstrapResponse), IdentityError> {
+) -> Result<(NodeIdentity, BootstrapResponse), BootstrapError> {
     initialise_with_token(config, request, generate_token())
 }
 
@@ -78,7 +86,7 @@ fn initialise_with_token(
     config: &Config,
     request: &BootstrapRequest,
     token: JoinToken,
-) -> Result<(NodeIdentity, BootstrapResponse), IdentityError> {
+) -> Result<(NodeIdentity, BootstrapResponse), BootstrapError> {
     let configured = config.cluster.id.parse().ok();
     let random = || ClusterId(uuid::Uuid::new_v4().as_u128());
     let cluster = request.cluster.or(configured).unwrap_or_else(random);
@@ -87,24 +95,32 @@ fn initialise_with_token(
         token_hash: hash(&token),
         token: Some(StoredJoinToken(token.0.clone())),
         by: request.by.clone(),
-        closed: config.tls.is_on(),
+        closed: config.starts_secured(),
     };
     let mut identity =
         NodeIdentity::new(cluster, FIRST_NODE, FIRST_REPLICA, config.cluster.shard_count, Some(init_settings));
-    identity.closed = config.tls.is_on();
+    identity.closed = config.starts_secured();
+    if identity.closed && !config.tls.is_on() {
+        identity.cluster_ca = Some(CertificateAuthority::create_for_cluster()?);
+    }
     identity.write(&config.storage.dir)?;
-    Ok((identity, BootstrapResponse { cluster, token, seed: AdvertisedAddresses::from_config(config).peer }))
+    let seed = AdvertisedAddresses::from_config(config).peer;
+    let token = shown_token(token.0, cluster, identity.cluster_ca.as_ref(), std::slice::from_ref(&seed));
+    Ok((identity, BootstrapResponse { cluster, token: JoinToken(token), seed }))
 }
 
 /// What a node with an empty disk needs to join a cluster.
 struct JoinSettings<'c> {
     cluster: ClusterId,
-    token: &'c str,
+    secret: String,
+    /// The CA in the token, unless the node has a `tls` section.
+    pinned_ca: Option<TrustedCas>,
     seeds: &'c [String],
 }
 
 impl<'c> JoinSettings<'c> {
-    fn from_config(config: &'c ClusterConfig) -> Result<Self, BootstrapError> {
+    fn from_config(node_config: &'c Config) -> Result<Self, BootstrapError> {
+        let config = &node_config.cluster;
         let refused = |reason: &str| BootstrapError::InvalidConfig { reason: reason.to_owned() };
         let cluster = if config.bootstrap && config.id.is_empty() { Ok(ANY_CLUSTER) } else { config.id.parse() };
         let cluster = cluster
@@ -115,15 +131,25 @@ impl<'c> JoinSettings<'c> {
         for seed in &config.seeds {
             host_and_port(seed).map_err(|problem| refused(&format!("an entry of cluster.seeds {problem}")))?;
         }
-        let token = config.join_token.as_ref();
         let missing =
             || refused("cluster.join_token is missing: set it to the token that `baton cluster token` prints");
-        Ok(Self { cluster, token: token.ok_or_else(missing)?.expose(), seeds: &config.seeds })
+        let token = config.join_token.as_ref().ok_or_else(missing)?.expose();
+        let damaged = || refused(&format!("cluster.join_token {DamagedJoinTokenError}"));
+        let (secret, ca) = match CompleteJoinToken::parse(token).map_err(|_| damaged())? {
+            Some(_) if config.bootstrap => {
+                return Err(refused("this token is for an existing cluster: remove cluster.bootstrap"));
+            }
+            Some(token) => (token.secret, (!node_config.tls.is_on()).then_some(token.ca)),
+            None if node_config.tls.is_on() || node_config.node.insecure_plaintext => (token.to_owned(), None),
+            None => return Err(refused(NO_CA_IN_TOKEN)),
+        };
+        let pinned_ca = ca.map(TrustedCas::from_cluster_ca).transpose().map_err(|_| damaged())?;
+        Ok(Self { cluster, secret, pinned_ca, seeds: &config.seeds })
     }
 }
 
 /// Checks that the configuration has everything that [`join`] needs.
-pub fn check_join_config(config: &ClusterConfig) -> Result<(), BootstrapError> {
+pub fn check_join_config(config: &Config) -> Result<(), BootstrapError> {
     JoinSettings::from_config(config).map(drop)
 }
 
@@ -140,7 +166,7 @@ pub async fn join(
     config: &Config,
     certificates: Option<&Arc<NodeCertificates>>,
 ) -> Result<NodeIdentity, BootstrapError> {
-    let JoinSettings { cluster, token, seeds } = JoinSettings::from_config(&config.cluster)?;
+    let JoinSettings { cluster, secret, pinned_ca, seeds } = JoinSettings::from_config(config)?;
     let cluster_config = &config.cluster;
     let directory = &config.storage.dir;
     let addresses = AdvertisedAddresses::from_config(config);
@@ -150,7 +176,7 @@ pub async fn join(
         reason: format!("cannot listen on {} (node.peer): {error}", config.node.peer),
     })?;
     let request = JoinRequest {
-        token: JoinToken(token.to_owned()),
+        token: JoinToken(secret),
         nonce: nonce.clone(),
         peer_address: addresses.peer,
         grpc_address: addresses.grpc,
@@ -159,10 +185,13 @@ pub async fn join(
         shard_count: cluster_config.chosen_shard_count(),
         format: DataFormat(cluster_config.format_max),
     };
-    // The token is sent in plain text only if the node listens on loopback alone, or explicitly allows plain text.
-    let is_required = Arc::new(config.node.exposed_plaintext_listener().is_some().into());
+    let caller = PeerIdentity { cluster, node: NodeId(0) };
+    let is_required = Arc::new((!config.node.insecure_plaintext).into());
     let tls = certificates.cloned().map(|certificates| PeerTls { certificates, is_required });
-    let peers = PeerChannels::new(PeerIdentity { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
+    let peers = match pinned_ca {
+        Some(ca) => PeerChannels::pinned(caller, config.node.dial.clone(), ca),
+        None => PeerChannels::new(caller, config.node.dial.clone(), tls),
+    };
     let joined = tokio::select! {
         joined = join_through_seeds(&peers, cluster_config, &request) => joined?,
         never = address_proof::serve_probes(listener, &nonce, &request.peer_address) => match never {},
@@ -182,6 +211,7 @@ pub async fn join(
     })?;
     let mut identity = NodeIdentity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
     identity.closed = joined.is_secured;
+    identity.cluster_ca = joined.cluster_ca;
     identity.write(directory)?;
     Ok(identity)
 }

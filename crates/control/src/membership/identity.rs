@@ -1,12 +1,15 @@
 //! The identity file, which records the cluster and node that a data directory belongs to, so that a foreign or wiped
 //! disk is detected. It is written when the node initialises or joins a cluster, and again when the cluster is secured.
+//! It contains secrets, so only its owner can read it.
 
 use std::io::{self, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
 use baton_config::ClusterConfig;
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
+use baton_net::IssuedCertificate;
 use serde::{Deserialize, Serialize};
 
 use crate::access::SOCKET_FILE;
@@ -40,6 +43,9 @@ pub struct NodeIdentity {
     /// before it has read the replicated state, which may also be behind.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub closed: bool,
+    /// The CA with which the node issues its own certificates, if the cluster has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster_ca: Option<IssuedCertificate>,
 }
 
 /// Why a disk cannot be used.
@@ -101,7 +107,16 @@ impl NodeIdentity {
         let cluster = cluster.to_string();
         let node = node.0;
         let system_replica = system_replica.0;
-        Self { format: FORMAT, cluster, node, system_replica, shard_count, init_settings, closed: false }
+        Self {
+            format: FORMAT,
+            cluster,
+            node,
+            system_replica,
+            shard_count,
+            init_settings,
+            closed: false,
+            cluster_ca: None,
+        }
     }
 
     /// Reads the identity of a data directory. Returns `None` if the directory belongs to no node yet.
@@ -125,7 +140,10 @@ impl NodeIdentity {
         let failed = |source| IdentityError::Io { path: path.clone(), source };
         let text = serde_json::to_vec_pretty(self).map_err(|error| failed(error.into()))?;
         fs::create_dir_all(directory).map_err(failed)?;
-        let mut file = fs::File::create(&temporary).map_err(failed)?;
+        // The records have secrets too. This fails for a volume that belongs to another user, who then decides.
+        let _ = fs::set_permissions(directory, fs::Permissions::from_mode(0o700));
+        let file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&temporary);
+        let mut file = file.map_err(failed)?;
         file.write_all(&text).and_then(|()| file.sync_all()).map_err(failed)?;
         fs::rename(&temporary, &path).map_err(failed)?;
         let directory = fs::File::open(directory).map_err(failed)?;

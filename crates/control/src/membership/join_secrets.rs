@@ -3,6 +3,9 @@
 use std::path::Path;
 use std::{fs, io};
 
+use baton_model::access::CompleteJoinToken;
+use baton_model::ids::ClusterId;
+use baton_net::IssuedCertificate;
 use baton_rpc::peer::join::JoinToken;
 use sha2::{Digest, Sha256};
 
@@ -11,6 +14,16 @@ use crate::membership::identity::NONCE_FILE;
 /// Generates a random join token.
 pub fn generate_token() -> JoinToken {
     JoinToken(format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple()))
+}
+
+/// Returns the token as operators get it. With managed certificates, it has all that a node needs to join.
+pub fn shown_token(secret: String, cluster: ClusterId, ca: Option<&IssuedCertificate>, seeds: &[String]) -> String {
+    match ca {
+        Some(ca) => {
+            CompleteJoinToken { cluster, secret, ca: ca.certificate.clone(), seeds: seeds.to_vec() }.to_string()
+        }
+        None => secret,
+    }
 }
 
 /// Returns the hash of a token, against which join requests are checked.

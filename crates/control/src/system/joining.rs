@@ -3,6 +3,7 @@
 
 use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId};
+use baton_net::IssuedCertificate;
 use baton_ports::errors::MembershipError;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::join::{JoinRequest, JoinResponse};
@@ -19,7 +20,12 @@ impl SystemGroup {
     ///
     /// The caller may join at a member's address only if that member is unreachable and the address leads to the
     /// caller. It then replaces the member.
-    pub async fn join(&self, request: JoinRequest, peers: &PeerChannels) -> Result<JoinResponse, MembershipError> {
+    pub async fn join(
+        &self,
+        request: JoinRequest,
+        peers: &PeerChannels,
+        cluster_ca: Option<&IssuedCertificate>,
+    ) -> Result<JoinResponse, MembershipError> {
         if !is_nonce(&request.nonce) {
             let message = "is invalid: generate 32 random hexadecimal digits, and store them before calling".to_owned();
             return Err(MembershipError::Invalid { field: "nonce", message });
@@ -52,8 +58,14 @@ impl SystemGroup {
         let id = cluster.cluster;
         let shard_count = cluster.shard_count;
         let is_secured = topology.keyring.is_secured;
-        let joined =
-            |node, system_replica| JoinResponse { cluster: Some(id), node, system_replica, shard_count, is_secured };
+        let joined = |node, system_replica| JoinResponse {
+            cluster: Some(id),
+            node,
+            system_replica,
+            shard_count,
+            is_secured,
+            cluster_ca: cluster_ca.cloned(),
+        };
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
             return Ok(joined(known.node, known.system_replica));
         }

@@ -1,6 +1,6 @@
 //! Shows and renews the join token, which a node with an empty disk needs to join the cluster.
 
-use baton_control::membership::join_secrets::generate_token;
+use baton_control::membership::join_secrets::{generate_token, shown_token};
 use baton_control::system::audit::AuditedCall;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -31,8 +31,10 @@ impl ClusterService {
         Ok(self.join_token_response(token.0))
     }
 
-    fn join_token_response(&self, join_token: String) -> pb::JoinToken {
-        let seeds = self.system.topology().nodes.values().map(|node| node.peer_address.clone()).collect();
-        pb::JoinToken { cluster_id: self.customers.cluster.to_string(), join_token, seeds }
+    fn join_token_response(&self, secret: String) -> pb::JoinToken {
+        let cluster = self.customers.cluster;
+        let seeds: Vec<_> = self.system.topology().nodes.values().map(|node| node.peer_address.clone()).collect();
+        let join_token = shown_token(secret, cluster, self.guard.cluster_ca(), &seeds);
+        pb::JoinToken { cluster_id: cluster.to_string(), join_token, seeds }
     }
 }

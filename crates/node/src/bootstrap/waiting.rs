@@ -17,13 +17,13 @@ use tokio::sync::watch;
 
 use crate::start_error::StartError;
 
-/// Creates the access guard for this phase. A node with a certificate is already secured but has no keys, so its
+/// Creates the access guard for this phase. A node that would start a secured cluster has no keys yet, so its
 /// cluster is initialised over its Unix socket.
 pub(super) fn guard(config: &Config, certificates: Option<&Arc<NodeCertificates>>) -> Arc<NodeGatekeeper> {
     NodeGatekeeper::new(
         &config.keys,
         certificates.cloned(),
-        config.tls.is_on(),
+        config.starts_secured(),
         Arc::new(WallClock::default()),
         Arc::default(),
     )
@@ -48,8 +48,8 @@ pub(super) async fn wait_for_init(config: &Config, guard: &Arc<NodeGatekeeper>) 
         // The wait also ends if the server has stopped.
         let _ = seen.wait_for(Option::is_some).await;
     });
-    let detail = "this node is not part of a cluster: run `baton cluster init`, or configure cluster.id, \
-                  cluster.join_token and cluster.seeds";
+    let detail = "this node is not part of a cluster: run `baton cluster init`, or configure it with the \
+                  output of `baton cluster token`";
     let obstacle = ReadinessBlocker { reason: "no_cluster", detail: detail.to_owned() };
     Box::pin(serve_probes_during(config, guard, obstacle, async {
         server.run(until_initialised).await.map_err(StartError::from)

@@ -55,7 +55,7 @@ use self::raft::RaftRuntime;
 use super::RunningNode;
 use crate::bootstrap;
 use crate::bootstrap::BootstrapMode;
-use crate::certificates::load_certificates;
+use crate::certificates::{certificate_request, load_certificates, renew_certificate};
 use crate::start_error::StartError;
 
 pub(super) use self::servers::RunningServers;
@@ -81,6 +81,10 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     baton_storage::priority::set_background_nice(config.storage.background_nice);
     let _held_until_servers_listen = free_ports::reserve(&mut config)?;
     let identity = Box::pin(bootstrap::load_or_create_identity(&config, mode, certificates.as_ref())).await?;
+    let certificates = match (certificates, identity.cluster_ca.clone()) {
+        (None, Some(ca)) => Some(NodeCertificates::issue(ca, certificate_request(&config, identity.node()))?),
+        (configured, _) => configured,
+    };
     let context = StartContext::new(config, identity, certificates);
     let web = OperatorHttpServer::open(&context)?;
     disk_space::wait(&context.config.storage, &web).await?;
@@ -90,6 +94,9 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     // The job `fitness` allows leading once it has judged this node.
     raft.groups.allow_leading(false);
     let system = system_group::open(&context, &disk, &raft).await?;
+    if let Some(certificates) = &context.guard.certificates {
+        renew_certificate(certificates, &context.config, &system);
+    }
     let outdated_peer = system_group::watch_peer_formats(&context, &system);
     let peer_watch = Arc::clone(system.peers());
     let clocks = context.clocks.start_monitor(&system, &context.jobs);

@@ -2,11 +2,13 @@
 //! node has no id yet, and calls as node 0. A refusal gives its reason, but never this cluster's id or a member's
 //! address.
 //!
-//! Over TLS, the caller's certificate must name the host of the node that it claims to be. In plaintext the claim is
-//! trusted, but only until the cluster is secured, which makes TLS mandatory.
+//! Over TLS, the caller's certificate must name the node that it claims to be. If certificates are managed, a caller
+//! without one passes the handshake, and may only ask to join. In plaintext the claim is trusted, but only until the
+//! cluster is secured, which makes TLS mandatory.
 
 use std::sync::Arc;
 
+use baton_model::access::CallerTransport;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::{ConnectionOrigin, ConnectionVerdict};
 use baton_ports::gatekeeper::{Gatekeeper, NodeListing};
@@ -17,7 +19,7 @@ use super::channels::{CLUSTER_KEY, NODE_KEY};
 use super::join::ANY_CLUSTER;
 
 /// The only method meant for callers that are not cluster members yet.
-const JOIN_PATH: &str = "/baton.peer.v1.PeerService/Join";
+pub(crate) const JOIN_PATH: &str = "/baton.peer.v1.PeerService/Join";
 
 /// Checks every call and connection on the peer port.
 #[derive(Clone)]
@@ -40,8 +42,11 @@ pub enum PeerRefusal {
     /// The caller sent no cluster id, so it is not a node.
     #[error("this is a node's peer port: clients must connect to the address in node.grpc")]
     NotAPeer,
-    /// The cluster is secured, and the caller presented no certificate.
-    #[error("this cluster is secured: every node needs a certificate in the `tls` section of its configuration")]
+    /// The cluster is secured, and the caller did not use TLS.
+    #[error(
+        "this cluster is secured: a node needs the token that `baton cluster token` prints, and a `tls` section if the \
+         other nodes have one"
+    )]
     Plaintext,
     /// The caller presented the certificate of another host.
     #[error(
@@ -71,7 +76,7 @@ impl PeerAdmission {
     pub(crate) fn review(&self, origin: &ConnectionOrigin) -> ConnectionVerdict {
         // `admitted` is unset until the first admitted call, and contains `None` for a caller that is not a node.
         match (&origin.certificate, origin.admitted.get()) {
-            (None, _) if self.gatekeeper.is_secured() => {
+            (None, _) if origin.transport != CallerTransport::Tls && self.gatekeeper.is_secured() => {
                 ConnectionVerdict::Close("the cluster is secured and requires TLS")
             }
             (Some(_), Some(Some(node))) if self.gatekeeper.node(*node) == NodeListing::Removed => {
@@ -84,7 +89,8 @@ impl PeerAdmission {
     fn identify(&self, origin: &ConnectionOrigin, path: &str, headers: &HeaderMap) -> Result<NodeId, PeerRefusal> {
         let header = |key| headers.get(key).map(|value| value.to_str().unwrap_or_default());
         let theirs = header(CLUSTER_KEY).ok_or(PeerRefusal::NotAPeer)?;
-        if origin.certificate.is_none() && self.gatekeeper.is_secured() {
+        let is_tls = origin.transport == CallerTransport::Tls;
+        if !is_tls && self.gatekeeper.is_secured() {
             return Err(PeerRefusal::Plaintext);
         }
         if !theirs.parse().is_ok_and(|id: ClusterId| id == self.cluster || (id == ANY_CLUSTER && path == JOIN_PATH)) {
@@ -94,12 +100,14 @@ impl PeerAdmission {
             });
         }
         let claimed = header(NODE_KEY).and_then(|node| node.parse().ok()).map(NodeId);
-        let Some(certificate) = &origin.certificate else { return Ok(claimed.unwrap_or(NodeId(0))) };
-        match claimed {
-            // The `Join` handler checks the certificate against the peer address in the request.
-            Some(NodeId(0)) if path == JOIN_PATH => Ok(NodeId(0)),
-            Some(NodeId(0)) | None => Err(PeerRefusal::NotAMember),
-            Some(node) => match self.gatekeeper.node(node) {
+        if !is_tls {
+            return Ok(claimed.unwrap_or(NodeId(0)));
+        }
+        match (claimed, &origin.certificate) {
+            // The `Join` handler checks the token, and a certificate against the peer address in the request.
+            (Some(NodeId(0)), _) if path == JOIN_PATH => Ok(NodeId(0)),
+            (Some(NodeId(0)) | None, _) | (_, None) => Err(PeerRefusal::NotAMember),
+            (Some(node), Some(certificate)) => match self.gatekeeper.node(node) {
                 NodeListing::Member(address) if certificate.matches_host(&address) => Ok(node),
                 NodeListing::Member(_) => Err(PeerRefusal::WrongCertificate),
                 NodeListing::Removed => Err(PeerRefusal::Removed),

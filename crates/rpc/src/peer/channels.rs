@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_model::ids::{ClusterId, NodeId};
-use baton_net::{Dialer, PeerTls};
+use baton_net::{Dialer, PeerTls, TrustedCas};
 use tonic::Request;
 use tonic::metadata::{AsciiMetadataValue, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
@@ -48,6 +48,8 @@ struct Pool {
     node: AsciiMetadataValue,
     dial_overrides: BTreeMap<String, String>,
     tls: Option<PeerTls>,
+    /// The CA of the join token, for a joining node without `tls`.
+    pinned_ca: Option<TrustedCas>,
     /// The channel for each advertised address, with the certificate generation it was created under. Reloading the
     /// certificates starts a new generation.
     channels: Mutex<BTreeMap<String, (u64, Channel)>>,
@@ -71,10 +73,23 @@ pub struct PeerAddressError {
 impl PeerChannels {
     /// Creates an empty pool. `dial_overrides` maps an advertised address to the address to connect to instead.
     pub fn new(caller: PeerIdentity, dial_overrides: BTreeMap<String, String>, tls: Option<PeerTls>) -> Self {
+        Self::with_settings(caller, dial_overrides, tls, None)
+    }
+
+    /// Creates the pool of a joining node that has no certificate, and trusts only the CA of its join token.
+    pub fn pinned(caller: PeerIdentity, dial_overrides: BTreeMap<String, String>, ca: TrustedCas) -> Self {
+        Self::with_settings(caller, dial_overrides, None, Some(ca))
+    }
+
+    fn with_settings(
+        caller: PeerIdentity,
+        dial_overrides: BTreeMap<String, String>,
+        tls: Option<PeerTls>,
+        pinned_ca: Option<TrustedCas>,
+    ) -> Self {
         let cluster = caller.cluster.to_string().parse().expect("hexadecimal digits are a metadata value");
-        let pool =
-            Pool { cluster, node: MetadataValue::from(caller.node.0), dial_overrides, tls, channels: Mutex::default() };
-        Self { pool: Arc::new(pool) }
+        let node = MetadataValue::from(caller.node.0);
+        Self { pool: Arc::new(Pool { cluster, node, dial_overrides, tls, pinned_ca, channels: Mutex::default() }) }
     }
 
     /// Returns a new, empty pool with the same identity and different TLS settings.
@@ -84,7 +99,16 @@ impl PeerChannels {
         let cluster = cluster.clone();
         let node = node.clone();
         let dial_overrides = dial_overrides.clone();
-        Self { pool: Arc::new(Pool { cluster, node, dial_overrides, tls: Some(tls), channels: Mutex::default() }) }
+        Self {
+            pool: Arc::new(Pool {
+                cluster,
+                node,
+                dial_overrides,
+                tls: Some(tls),
+                pinned_ca: None,
+                channels: Mutex::default(),
+            }),
+        }
     }
 
     /// Returns the channel to the peer that advertises `address`, which connects on first use. Must be called within a
@@ -99,9 +123,10 @@ impl PeerChannels {
             return Ok(channel.clone());
         }
         let dialled = self.dial_address(address);
-        let channel = match self.pool.tls.clone() {
-            Some(tls) => Dialer::Peer(tls, address.to_owned()).lazy(&endpoint(dialled)?, 2 * CONNECT_TIMEOUT),
-            None => Dialer::Plain.lazy(&endpoint(dialled)?, CONNECT_TIMEOUT),
+        let channel = match (self.pool.tls.clone(), self.pool.pinned_ca.clone()) {
+            (Some(tls), _) => Dialer::Peer(tls, address.to_owned()).lazy(&endpoint(dialled)?, 2 * CONNECT_TIMEOUT),
+            (None, Some(ca)) => Dialer::Seed(ca, address.to_owned()).lazy(&endpoint(dialled)?, 2 * CONNECT_TIMEOUT),
+            (None, None) => Dialer::Plain.lazy(&endpoint(dialled)?, CONNECT_TIMEOUT),
         };
         channels.insert(address.to_owned(), (generation, channel.clone()));
         Ok(channel)

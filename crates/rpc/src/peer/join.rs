@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
-use baton_net::ConnectionOrigin;
+use baton_net::{ConnectionOrigin, IssuedCertificate};
 use baton_ports::errors::MembershipError;
 use baton_ports::routing::LeaderRoute;
 use baton_wire::pb::peer::v1 as pb;
@@ -65,6 +65,8 @@ pub struct JoinResponse {
     pub shard_count: u32,
     /// Whether the cluster requires TLS and authentication.
     pub is_secured: bool,
+    /// The cluster's CA, if its certificates are managed.
+    pub cluster_ca: Option<IssuedCertificate>,
 }
 
 /// A secret that lets a node join.
@@ -108,7 +110,7 @@ pub async fn join(peers: &PeerChannels, seed: &str, request: JoinRequest) -> Res
     request.set_timeout(JOIN_TIMEOUT);
     let response = timeout(JOIN_TIMEOUT, async { PeerServiceClient::new(channel).join(request).await }).await;
     let response = response.map_err(|_| unavailable(format!("no response within {JOIN_TIMEOUT:?}")))?;
-    response.map(|response| response_from_pb(&response.into_inner())).map_err(|status| classify_status(seed, &status))
+    response.map(|response| response_from_pb(response.into_inner())).map_err(|status| classify_status(seed, &status))
 }
 
 /// Handles a join request with `local`, or forwards it to the leader of the system group. Only a request that comes
@@ -134,7 +136,7 @@ pub async fn handle_join<F: Future<Output = Result<JoinResponse, MembershipError
         // The route may be stale, so try locally instead of refusing: the system group itself knows its leader.
         LeaderRoute::Local | LeaderRoute::Peer(_) | LeaderRoute::NoLeader { .. } => {
             let response = deadline.run(local(request_from_pb(request))).await?;
-            Ok(response_to_pb(&response?))
+            Ok(response_to_pb(response?))
         }
     }
 }
@@ -166,20 +168,28 @@ fn request_from_pb(request: pb::JoinRequest) -> JoinRequest {
     JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 
-fn response_to_pb(response: &JoinResponse) -> pb::JoinResponse {
-    let JoinResponse { cluster, node, system_replica, shard_count, is_secured } = *response;
-    let cluster_id = cluster.map_or_default(|id| id.to_string());
-    pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_secured, cluster_id }
+fn response_to_pb(response: JoinResponse) -> pb::JoinResponse {
+    let JoinResponse { cluster, node, system_replica, shard_count, is_secured, cluster_ca } = response;
+    let (ca_certificate, ca_key) = cluster_ca.map_or_default(|ca| (ca.certificate, ca.key));
+    pb::JoinResponse {
+        node: node.0,
+        system_replica: system_replica.0,
+        shard_count,
+        closed: is_secured,
+        cluster_id: cluster.map_or_default(|id| id.to_string()),
+        ca_certificate,
+        ca_key,
+    }
 }
 
-fn response_from_pb(response: &pb::JoinResponse) -> JoinResponse {
-    let pb::JoinResponse { node, system_replica, shard_count, closed, .. } = *response;
-    let cluster = response.cluster_id.parse().ok();
+fn response_from_pb(response: pb::JoinResponse) -> JoinResponse {
+    let pb::JoinResponse { node, system_replica, shard_count, closed, cluster_id, ca_certificate, ca_key } = response;
     JoinResponse {
-        cluster,
+        cluster: cluster_id.parse().ok(),
         node: NodeId(node),
         system_replica: ReplicaId(system_replica),
         shard_count,
         is_secured: closed,
+        cluster_ca: (!ca_key.is_empty()).then_some(IssuedCertificate { certificate: ca_certificate, key: ca_key }),
     }
 }

@@ -116,8 +116,8 @@ impl BootstrapServer {
 /// The error for every call except `Init`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "this node is not part of a cluster: run `baton cluster init`, or configure cluster.id, cluster.join_token and \
-     cluster.seeds"
+    "this node is not part of a cluster: run `baton cluster init`, or configure it with the output of \
+     `baton cluster token`"
 )]
 struct NoClusterError;
 

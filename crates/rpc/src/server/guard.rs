@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use baton_model::access::{AccessError, AccessRequirement, CallerTransport, Principal, Role};
 use baton_net::{ConnectionOrigin, IncomingConnections};
@@ -11,7 +12,9 @@ use baton_ports::gatekeeper::{FAILURE_DELAY, IncomingCall};
 use baton_wire::methods;
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt};
+use http_body_util::{BodyExt, Limited};
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::codegen::http::header::{AUTHORIZATION, ORIGIN};
@@ -23,8 +26,12 @@ use super::admitted_call::AdmittedCall;
 use super::json::{self, JsonRoute};
 use super::shutdown::GracefulShutdown;
 use super::{RpcServerError, ServerOptions};
-use crate::peer::PeerAdmission;
+use crate::peer::{JOIN_PATH, PeerAdmission, PeerRefusal};
 use crate::status::RpcError;
+
+/// The limits of a request to join, which has a token and two addresses.
+const JOIN_BYTES_MAX: usize = 4 << 10;
+const JOIN_ARRIVAL_MAX: Duration = Duration::from_secs(5);
 
 /// The admission rules of a port, which depend on who calls it.
 pub(crate) enum AccessGuard {
@@ -81,6 +88,7 @@ impl Service<Request<Body>> for GuardedRoutes {
         let (options, streams) = match &*self.guard {
             AccessGuard::Peers(admission) => {
                 return match admission.check(origin, request.uri().path(), request.headers()) {
+                    Ok(()) if request.uri().path() == JOIN_PATH => Box::pin(call_join(self.routes.clone(), request)),
                     Ok(()) => Box::pin(self.routes.call(request)),
                     Err(refusal) => Box::pin(ready(Ok(Status::from(RpcError::from(refusal)).into_http()))),
                 };
@@ -112,6 +120,15 @@ impl Service<Request<Body>> for GuardedRoutes {
                 })
             }
         }
+    }
+}
+
+/// Passes on a request to join once all of it has arrived. Anyone can send one, so its limits are tight.
+async fn call_join(mut routes: Routes, request: Request<Body>) -> Result<Response<Body>, Infallible> {
+    let (head, body) = request.into_parts();
+    match timeout(JOIN_ARRIVAL_MAX, Limited::new(body, JOIN_BYTES_MAX).collect()).await {
+        Ok(Ok(body)) => routes.call(Request::from_parts(head, Body::new(body))).await,
+        _ => Ok(Status::from(RpcError::from(PeerRefusal::NotAMember)).into_http()),
     }
 }
 

@@ -213,6 +213,7 @@ impl FakePeerService {
         let joined = if request.token == JoinToken(JOIN_TOKEN.to_owned()) {
             let shard_count = request.shard_count.unwrap_or(SHARD_COUNT);
             Ok(JoinResponse {
+                cluster_ca: None,
                 cluster: None,
                 node: NodeId(9),
                 system_replica: ReplicaId(17),

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::admin::v1::{InitResponse, IssuedKey};
-use super::peer::v1::JoinRequest;
+use super::admin::v1::{InitResponse, IssuedKey, JoinToken};
+use super::peer::v1::{JoinRequest, JoinResponse};
 use super::v1::{InboxKey, ListInboxRequest, UpdateInboxRequest};
 
 /// The placeholder for a secret.
@@ -54,7 +54,7 @@ macro_rules! hidden {
     };
 }
 
-hidden!(InboxKey, ListInboxRequest, UpdateInboxRequest);
+hidden!(JoinResponse, JoinToken, InboxKey, ListInboxRequest, UpdateInboxRequest);
 
 #[cfg(test)]
 mod tests {

@@ -53,7 +53,7 @@ impl ClusterInitArgs {
 /// Waits while the node replaces the server that only accepts `Init`, which refuses other calls and then
 /// closes.
 ///
-/// The same connection settings work afterwards: a node with a certificate is initialised through its Unix socket,
+/// The same connection settings work afterwards: a secured node is initialised through its Unix socket,
 /// which never needs TLS or an API key.
 async fn until_serving(node: &Node) {
     loop {
@@ -75,10 +75,9 @@ fn build_output(nodes: u32, response: &admin::InitResponse) -> CommandOutput {
         _ => format!("Add this to the configuration of the other {} nodes:", nodes - 1),
     };
     let text = format!(
-        "cluster {cluster_id} is initialised\n\n{others}\n\n\
-         [cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\n\
-         seeds = {seeds:?}\n\n\
-         Store the token like a password. Use `baton cluster token` to show it again or to renew it."
+        "cluster {cluster_id} is initialised\n\n{others}\n\n{}\n\n\
+         Store the token like a password. Use `baton cluster token` to show it again or to renew it.",
+        super::token::configuration(cluster_id, join_token, seeds)
     );
     CommandOutput::new(value, text)
 }

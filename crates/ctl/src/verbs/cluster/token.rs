@@ -1,5 +1,6 @@
 //! `baton cluster token`
 
+use baton_model::access::CompleteJoinToken;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
@@ -19,7 +20,7 @@ pub struct ClusterTokenArgs {
     /// Give the new token to every node: a node needs it to rejoin after losing its disk.
     #[arg(long)]
     renew: bool,
-    /// Print the cluster id and the token as environment variables, for systemd, Compose or a Kubernetes secret
+    /// Print the configuration as environment variables, for systemd, Compose or a Kubernetes secret
     #[arg(long)]
     env: bool,
     /// Name to record in the audit log
@@ -39,7 +40,9 @@ impl ClusterTokenArgs {
         };
         let token = token?;
         let mut text = if self.env {
-            format!("BATON__CLUSTER__ID={}\nBATON__CLUSTER__JOIN_TOKEN={}", token.cluster_id, token.join_token)
+            let id = format!("BATON__CLUSTER__ID={}\n", token.cluster_id);
+            let id = if is_complete(&token.join_token) { "" } else { &id };
+            format!("{id}BATON__CLUSTER__JOIN_TOKEN={}", token.join_token)
         } else {
             text(&token)
         };
@@ -52,13 +55,23 @@ impl ClusterTokenArgs {
 
 fn text(token: &admin::JoinToken) -> String {
     let admin::JoinToken { cluster_id, join_token, seeds } = token;
-    let seeds: Vec<String> = seeds.iter().map(|seed| format!("\"{seed}\"")).collect();
     format!(
-        "To add a node, start it with an empty data directory and this configuration:\n\n\
-         [cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\nseeds = [{}]\n\n\
+        "To add a node, start it with an empty data directory and this configuration:\n\n{}\n\n\
          Store the token like a password.",
-        seeds.join(", ")
+        configuration(cluster_id, join_token, seeds)
     )
+}
+
+/// Returns the section `cluster` for a joining node.
+pub(super) fn configuration(cluster_id: &str, join_token: &str, seeds: &[String]) -> String {
+    if is_complete(join_token) {
+        return format!("[cluster]\njoin_token = \"{join_token}\"");
+    }
+    format!("[cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\nseeds = {seeds:?}")
+}
+
+fn is_complete(join_token: &str) -> bool {
+    matches!(CompleteJoinToken::parse(join_token), Ok(Some(_)))
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ use baton_worker::scrub::Scrubber;
 use tokio::sync::mpsc::Receiver;
 
 use super::StartContext;
-use crate::certificates::watch_certificates;
+use crate::certificates::{keep_renewing, watch_certificates};
 
 pub(super) fn spawn(
     context: &StartContext,
@@ -93,13 +93,13 @@ fn access(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
         }),
     ];
     if let Some(certificates) = context.guard.certificates.clone() {
-        jobs.push(Job::continuous("certificates", &(api.clone(), certificates), |(api, certificates)| {
-            watch_certificates(
-                certificates,
-                api.config.node.advertise_grpc.clone(),
-                api.metrics.clone(),
-                api.readiness.clone(),
-            )
+        jobs.push(Job::continuous("certificates", &(api.clone(), certificates), |(api, certificates)| async move {
+            if certificates.cluster_ca().is_some() {
+                keep_renewing(certificates, api.config.clone(), api.system.clone()).await;
+            } else {
+                let advertised = api.config.node.advertise_grpc.clone();
+                watch_certificates(certificates, advertised, api.metrics.clone(), api.readiness.clone()).await;
+            }
         }));
         jobs.push(Job::continuous("unknown-peers", api, |api| {
             api.guard.clone().resolve_unknown_nodes(api.peers.clone(), api.config.cluster.seeds.clone())

@@ -34,8 +34,14 @@ async fn join_via(seed: &PeerFixture, cluster: ClusterId, request: JoinRequest) 
     join(&joining_channels(cluster), &seed.address.to_string(), request).await
 }
 
-const EXPECTED_RESPONSE: JoinResponse =
-    JoinResponse { cluster: None, node: NodeId(9), system_replica: ReplicaId(17), shard_count: 8, is_secured: false };
+const EXPECTED_RESPONSE: JoinResponse = JoinResponse {
+    cluster: None,
+    node: NodeId(9),
+    system_replica: ReplicaId(17),
+    shard_count: 8,
+    is_secured: false,
+    cluster_ca: None,
+};
 
 #[tokio::test]
 async fn every_field_of_a_join_request_reaches_the_seed() {
