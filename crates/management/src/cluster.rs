@@ -39,9 +39,11 @@ use baton_jobs::conversations::ConversationHealth;
 use baton_jobs::embeddings::EmbeddingsEndpoint;
 use baton_jobs::feed::FeedLeaderState;
 use baton_jobs::syncs::SyncProgress;
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::operation::OperationId;
 use baton_ports::clock::Clock;
+use baton_ports::errors::ClusterError;
 use baton_ports::errors::MembershipError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
@@ -331,7 +333,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::SetKillSwitchRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::KillSwitches>, Status> {
-        let is_upgrading = self.system.format() < baton_model::format::DataFormat::LASTING_KILL_SWITCHES;
+        let is_upgrading = self.system.format() < DataFormat::LASTING_KILL_SWITCHES;
         let request = if is_upgrading { request.map(baton_wire::kill_switch::for_format_10) } else { request };
         let here = |request| self.set_kill_switch_here(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_kill_switch)).await
@@ -362,7 +364,12 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::RenewJoinTokenRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::JoinToken>, Status> {
-        let here = |_| self.renew_token(by);
+        // The leader may run a release that would ignore the lifetime.
+        if request.get_ref().lifetime_ms > 0 && self.system.format() < DataFormat::EXPIRING_JOIN_TOKENS {
+            let reason = "a join token can expire only after all nodes are upgraded and the data format is raised";
+            return Err(RpcError::from(ClusterError::refused(reason)).into());
+        }
+        let here = |request: pb::RenewJoinTokenRequest| self.renew_token(request.lifetime_ms, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::renew_join_token)).await
     }
 

@@ -7,13 +7,28 @@ use baton_model::access::CompleteJoinToken;
 use baton_model::ids::ClusterId;
 use baton_net::IssuedCertificate;
 use baton_rpc::peer::join::JoinToken;
+use jiff::Timestamp;
 use sha2::{Digest, Sha256};
 
 use crate::membership::identity::NONCE_FILE;
 
+/// Precedes the Unix time at which a token expires. The stored hash covers that time.
+const EXPIRY_MARK: &str = ".until-";
+
 /// Generates a random join token.
 pub fn generate_token() -> JoinToken {
     JoinToken(format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple()))
+}
+
+/// Generates a random join token that expires.
+pub fn generate_token_until(end: Timestamp) -> JoinToken {
+    JoinToken(format!("{}{EXPIRY_MARK}{}", generate_token().0, end.as_second()))
+}
+
+/// Returns when a token has expired, if it has.
+pub fn expired_at(token: &JoinToken, now: Timestamp) -> Option<Timestamp> {
+    let (_, second) = token.0.rsplit_once(EXPIRY_MARK)?;
+    Timestamp::from_second(second.parse().ok()?).ok().filter(|end| *end <= now)
 }
 
 /// Returns the token as operators get it. With managed certificates, it has all that a node needs to join.

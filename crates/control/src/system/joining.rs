@@ -11,7 +11,7 @@ use baton_storage::records::{NodeRecord, cluster_write, node_write};
 
 use super::SystemGroup;
 use crate::membership::address_proof;
-use crate::membership::join_secrets::{hash, is_nonce};
+use crate::membership::join_secrets::{expired_at, hash, is_nonce};
 
 impl SystemGroup {
     /// Assigns the caller a node id. A retry has the same nonce (a random id on the caller's disk), and gets the same
@@ -43,6 +43,10 @@ impl SystemGroup {
         };
         if hash(&request.token) != cluster.token_hash {
             return Err(MembershipError::WrongToken);
+        }
+        if let Some(end) = expired_at(&request.token, self.clock.wall_now()) {
+            let message = format!("expired at {end}: create a new one with `baton cluster token --renew`");
+            return Err(MembershipError::Invalid { field: "cluster.join_token", message });
         }
         if let Some(configured) = request.shard_count.filter(|count| *count != cluster.shard_count) {
             return Err(MembershipError::ShardCount { configured, actual: cluster.shard_count });

@@ -1,13 +1,15 @@
 //! Shows and renews the join token, which a node with an empty disk needs to join the cluster.
 
-use baton_control::membership::join_secrets::{generate_token, shown_token};
+use baton_control::membership::join_secrets::{expired_at, generate_token, generate_token_until, shown_token};
 use baton_control::system::audit::AuditedCall;
+use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
-
+use baton_rpc::peer::join::JoinToken;
 use baton_rpc::status::RpcError;
 use baton_storage::records::join_token;
 use baton_wire::pb::admin::v1 as pb;
+use jiff::SignedDuration;
 
 use super::ClusterService;
 
@@ -21,12 +23,21 @@ impl ClusterService {
         let read = self.system.read(join_token).await.map_err(ClusterError::unavailable)?;
         let reason = "the cluster stores only a hash of its join token, because it was initialised by an earlier \
                       release: create a new token with `baton cluster token --renew`";
-        Ok(self.join_token_response(read.ok_or_else(|| ClusterError::refused(reason))?.token))
+        let token = JoinToken(read.ok_or_else(|| ClusterError::refused(reason))?.token);
+        if let Some(end) = expired_at(&token, self.clock.wall_now()) {
+            let reason =
+                format!("the join token expired at {end}: create a new one with `baton cluster token --renew`");
+            return Err(ClusterError::refused(reason).into());
+        }
+        Ok(self.join_token_response(token.0))
     }
 
-    pub(super) async fn renew_token(&self, by: &AuditActor) -> Result<pb::JoinToken, RpcError> {
+    pub(super) async fn renew_token(&self, lifetime_ms: u64, by: &AuditActor) -> Result<pb::JoinToken, RpcError> {
         let call = AuditedCall::new("token --renew", by);
-        let token = generate_token();
+        let token = match i64::try_from(lifetime_ms).unwrap_or(i64::MAX) {
+            0 => generate_token(),
+            ms => generate_token_until(saturating_add(self.clock.wall_now(), SignedDuration::from_millis(ms))),
+        };
         self.system.administer(call, |placing| placing.renew_join_token(&token)).await?;
         Ok(self.join_token_response(token.0))
     }

@@ -3,8 +3,10 @@
 use baton_model::access::CompleteJoinToken;
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
+use jiff::SignedDuration;
 
 use crate::verbs::by::by;
+use crate::verbs::duration::parse_duration;
 use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Written as a comment, so that the output of `--env` remains an environment file.
@@ -20,6 +22,9 @@ pub struct ClusterTokenArgs {
     /// Give the new token to every node: a node needs it to rejoin after losing its disk.
     #[arg(long)]
     renew: bool,
+    /// Period for which the new token admits nodes, such as `1h` [default: until it is replaced]
+    #[arg(long = "for", value_name = "DURATION", requires = "renew", value_parser = parse_duration)]
+    lifetime: Option<SignedDuration>,
     /// Print the configuration as environment variables, for systemd, Compose or a Kubernetes secret
     #[arg(long)]
     env: bool,
@@ -33,7 +38,9 @@ impl ClusterTokenArgs {
         let client = connection.client();
         let token = if self.renew {
             let call = async |node: baton_client::Node, request| node.cluster().renew_join_token(request).await;
-            client.tell(admin::RenewJoinTokenRequest { by: self.by }, call).await
+            // In the API, 0 means that the token never expires.
+            let lifetime_ms = self.lifetime.map_or(0, |it| u64::try_from(it.as_millis().max(1)).unwrap_or(u64::MAX));
+            client.tell(admin::RenewJoinTokenRequest { by: self.by, lifetime_ms }, call).await
         } else {
             let call = async |node: baton_client::Node, request| node.cluster().get_join_token(request).await;
             client.ask(admin::GetJoinTokenRequest {}, call).await
