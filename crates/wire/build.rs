@@ -75,6 +75,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ".baton.peer.v1.JoinResponse",
         ".baton.admin.v1.InitResponse",
         ".baton.admin.v1.JoinToken",
+        ".baton.admin.v1.LoginLink",
         ".baton.admin.v1.IssuedKey",
         ".baton.v1.InboxKey",
         ".baton.v1.ListInboxRequest",

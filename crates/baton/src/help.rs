@@ -9,7 +9,7 @@ type Group = (&'static str, &'static [&'static str]);
 
 /// The commands of `baton`.
 const GROUPS: &[Group] = &[
-    ("Run Baton", &["dev", "demo", "serve", "config"]),
+    ("Run Baton", &["dev", "demo", "serve", "config", "console"]),
     ("Documents", &["init", "validate", "test", "diff", "apply", "list", "get", "delete", "schema"]),
     ("Events and customers", &["event", "fan-out", "source", "customer", "segment", "sync", "feed", "erasure"]),
     (
@@ -36,7 +36,7 @@ const GROUPS: &[Group] = &[
 
 /// The commands of `baton cluster`.
 const CLUSTER_GROUPS: &[Group] = &[
-    ("Set up", &["init", "token", "secure", "settings"]),
+    ("Set up", &["init", "token", "ca", "secure", "settings"]),
     ("Inspect", &["status", "health", "check", "jobs", "audit", "diagnose"]),
     ("Nodes", &["drain", "maintenance", "decommission", "recommission", "remove"]),
     ("Shards", &["move", "split", "transfer", "pin", "operations", "watch", "cancel", "rebuild", "release"]),

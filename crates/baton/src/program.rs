@@ -88,8 +88,8 @@ impl BatonCli {
     /// Runs the command. The caller prints an error to standard error.
     pub(crate) async fn run(self) -> Result<CliExit, CliError> {
         let output = match self.command {
-            Command::Dev(command) => return command.run().await,
-            Command::Serve(command) => return command.run().await,
+            Command::Dev(command) => return command.run(&process_env()).await,
+            Command::Serve(command) => return command.run(&process_env()).await,
             Command::Completions(command) => return command.run(),
             Command::Schema(command) => return command.run(),
             Command::Mcp(command) => return command.run(&self.endpoints, &self.credentials, &process_env()).await,

@@ -1,9 +1,9 @@
-//! Login with an API key, and logout.
+//! Login with an API key or with a link that stands for one, and logout.
 
 use axum::http::StatusCode;
 use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
-use baton_model::access::{AccessError, KEY_PREFIX};
+use baton_model::access::{AccessError, CallerTransport, KEY_PREFIX};
 use baton_model::printable::one_line;
 use baton_ports::gatekeeper::FAILURE_DELAY;
 use jiff::SignedDuration;
@@ -23,19 +23,51 @@ const KEY_SESSION_DURATION: SignedDuration = SignedDuration::from_hours(12);
 pub(crate) const NAME_CHARS_MAX: usize = 40;
 
 pub(crate) async fn log_in(caller: &HttpCaller, form: &PageUrl, back: &PageUrl) -> Response {
-    let name = one_line(form.get("name"), NAME_CHARS_MAX);
-    let key = form.get("key").trim();
+    let link = caller.open_login_link(form.get("link"));
+    let (key, name) = match link.as_ref().and_then(|(_, contents)| contents.split_once(' ')) {
+        Some(of_link) => of_link,
+        None if form.get("link").is_empty() => (form.get("key").trim(), form.get("name")),
+        None => return spent_link_page(caller),
+    };
+    let name = one_line(name, NAME_CHARS_MAX);
     // The API would treat a malformed key as a missing one.
     let is_key = key.starts_with(KEY_PREFIX) && key.bytes().all(|byte| byte.is_ascii_graphic());
     let admitted =
         if is_key { caller.admit_as(name.clone(), Some(key.to_owned()), None) } else { Err(AccessError::UnknownKey) };
-    match admitted {
-        Ok(_) => redirect_with_cookie(
-            caller.seal_cookie(SESSION_COOKIE, KEY_SESSION_KIND, &format!("{key} {name}"), KEY_SESSION_DURATION),
-            back,
-        ),
-        Err(refusal) => login_page(caller, &refusal, back).await,
+    if let Err(refusal) = admitted {
+        return login_page(caller, &refusal, back).await;
     }
+    if let Some((link, _)) = &link
+        && let Err(error) = caller.node.end_session(*link).await
+    {
+        let problem = ConsoleError::new(StatusCode::SERVICE_UNAVAILABLE, &error.to_string());
+        return frame::standalone_page(problem.status(), "Log in", &problem.alert());
+    }
+    let cookie = caller.seal_cookie(SESSION_COOKIE, KEY_SESSION_KIND, &format!("{key} {name}"), KEY_SESSION_DURATION);
+    redirect_with_cookie(cookie, back)
+}
+
+/// Asks for a click, so that a program that previews links does not use this one up.
+pub(crate) fn link_page(caller: &HttpCaller, link: &str) -> Response {
+    if caller.open_login_link(link).is_none() {
+        return spent_link_page(caller);
+    }
+    let body = html! {
+        form.stacked method="post" action=(PageUrl::new("login")) {
+            input type="hidden" name="link" value=(link);
+            p { "This link works once." }
+            button.primary autofocus { "Log in" }
+        }
+    };
+    frame::standalone_page(StatusCode::OK, "Log in", &body)
+}
+
+fn spent_link_page(caller: &HttpCaller) -> Response {
+    let body = html! {
+        p.note.bad role="alert" { "This link has been used or has expired. " code { "baton console" } " prints a new one." }
+        @if caller.origin.transport != CallerTransport::Plain { (form(&*caller.node, &PageUrl::new("overview"))) }
+    };
+    frame::standalone_page(StatusCode::UNAUTHORIZED, "Log in", &body)
 }
 
 pub(crate) async fn log_out(caller: &HttpCaller) -> Response {
@@ -120,7 +152,7 @@ pub(crate) fn form(node: &dyn ConsoleBackend, back: &PageUrl) -> Html {
         }
         p.soft {
             "An administrator can create an API key for you under Settings, or with " code { "baton key create NAME --role approver" }
-            ". Your actions are recorded with your name and the name of the API key."
+            ". If your command line has one, " code { "baton console" } " prints a login link. Your actions are recorded with your name and the name of the API key."
         }
     }
 }

@@ -91,6 +91,9 @@ async fn get_page(
     if let Some(provider) = caller.node.single_sign_on().filter(|_| matches!(page.as_str(), "sso" | "callback")) {
         return Box::pin(single_sign_on::serve(provider, &caller, &address)).await;
     }
+    if page == "login" && !address.get("link").is_empty() {
+        return login::link_page(&caller, address.get("link"));
+    }
     let visitor = match caller.admit() {
         Ok(visitor) => visitor,
         Err(refusal) => return login::login_page(&caller, &refusal, &address).await,

@@ -12,7 +12,7 @@ use axum::http::header::{AUTHORIZATION, COOKIE, HOST};
 use axum::http::uri::Authority;
 use baton_model::access::{AccessError, CallerTransport, Principal, SsoUser};
 use baton_net::ConnectionOrigin;
-use baton_ports::gatekeeper::IncomingCall;
+use baton_ports::gatekeeper::{IncomingCall, LOGIN_LINK_KIND};
 use baton_wire::methods;
 use jiff::{SignedDuration, Timestamp};
 use sha2::{Digest, Sha256};
@@ -29,7 +29,7 @@ const FORM_TOKEN_KIND: &str = "console forms";
 /// The entry of the role table that covers all console pages.
 const PAGES_METHOD: &str = "/console/{page}";
 
-/// Identifies a sealed cookie.
+/// Identifies a sealed cookie or login link.
 #[derive(Debug, Clone, Copy)]
 pub struct ConsoleSession {
     /// A hash of its contents.
@@ -151,11 +151,19 @@ impl HttpCaller {
         let all = self.headers.get_all(COOKIE).iter();
         let mut cookies = all.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(';'));
         let sealed = cookies.find_map(|cookie| cookie.trim().strip_prefix(&wanted)?.strip_prefix('='))?;
+        self.unseal(kind, sealed, name == SESSION_COOKIE)
+    }
+
+    /// Returns the contents of a login link, unless it has expired or was used.
+    pub(crate) fn open_login_link(&self, link: &str) -> Option<(ConsoleSession, String)> {
+        self.unseal(LOGIN_LINK_KIND, link, true)
+    }
+
+    fn unseal(&self, kind: &str, sealed: &str, can_be_ended: bool) -> Option<(ConsoleSession, String)> {
         let opened = String::from_utf8(self.node.unseal(kind, sealed)?).ok()?;
         let (end, contents) = opened.split_once(' ')?;
         let session = ConsoleSession::new(Timestamp::from_second(end.parse().ok()?).ok()?, contents);
-        let has_ended =
-            session.expires_at <= self.node.wall_now() || (name == SESSION_COOKIE && self.node.has_ended(session));
+        let has_ended = session.expires_at <= self.node.wall_now() || (can_be_ended && self.node.has_ended(session));
         (!has_ended).then(|| (session, contents.to_owned()))
     }
 

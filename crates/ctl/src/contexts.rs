@@ -42,9 +42,7 @@ impl ContextsFile {
     }
 
     pub(crate) fn write(&self, process_env: &ProcessEnv) -> Result<(), CliError> {
-        let path = path(process_env).ok_or_else(|| {
-            CliError::usage("there is no home directory to store contexts in", "set BATON_CONTEXTS to a file path")
-        })?;
+        let path = required_path(process_env)?;
         let text = toml::to_string(self).map_err(|error| CliError::new(CliExit::Failed, error.to_string(), ""))?;
         private_file::write(&path, &text, private_file::SECRET_MODE)
     }
@@ -54,6 +52,17 @@ impl ContextsFile {
         let missing = || CliError::new(CliExit::NotFound, format!("there is no context `{name}`"), advice);
         self.by_name.get(name).ok_or_else(missing)
     }
+}
+
+pub(crate) fn required_path(process_env: &ProcessEnv) -> Result<PathBuf, CliError> {
+    path(process_env).ok_or_else(|| {
+        CliError::usage("there is no home directory to store contexts in", "set BATON_CONTEXTS to a file path")
+    })
+}
+
+/// Returns the name of the context that commands use if they get no endpoint.
+pub fn current_context(process_env: &ProcessEnv) -> Option<String> {
+    ContextsFile::read(process_env).ok()?.current
 }
 
 fn path(process_env: &ProcessEnv) -> Option<PathBuf> {

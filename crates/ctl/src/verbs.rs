@@ -8,8 +8,9 @@ mod broadcast;
 mod by;
 mod catalog;
 mod cert;
-mod cluster;
+pub(crate) mod cluster;
 mod code;
+pub(crate) mod console;
 mod context;
 mod conversation;
 mod customer;
@@ -148,6 +149,10 @@ pub enum Verb {
     /// Initialise, inspect and manage a cluster
     #[command(subcommand)]
     Cluster(cluster::ClusterVerb),
+    /// Print a link that logs in to the console
+    ///
+    /// The link works once, within ten minutes. The login has the roles of this command's API key.
+    Console(console::ConsoleArgs),
     /// Create, list, rotate and revoke API keys
     #[command(subcommand)]
     Key(key::KeyVerb),
@@ -222,6 +227,7 @@ impl Verb {
                 Self::Backup(verb) => verb.run(&connect().await?, process_env).await,
                 Self::Restore(verb) => verb.run(&connect().await?, process_env).await,
                 Self::Export(verb) => verb.run(&connect().await?, process_env).await,
+                Self::Console(verb) => verb.run(&connect().await?).await,
                 Self::Key(verb) => verb.run(&connect().await?).await,
                 Self::Cert(verb) => verb.run(process_env.now),
                 Self::Context(verb) => verb.run(endpoints, credentials, process_env),

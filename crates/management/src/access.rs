@@ -1,20 +1,25 @@
 //! `baton.admin.v1.AccessService`: manages API keys, and secures a cluster so that it requires TLS and a key (the API
-//! calls this closing). The leader of the system group handles all calls.
+//! calls this closing). The leader of the system group handles those calls.
 
+mod connecting;
 pub(crate) mod keys;
 mod securing;
 
 use std::sync::Arc;
 
+use baton_config::Config;
 use baton_control::access::{generate_secret, generate_signing_secret};
 use baton_control::system::audit::AuditedCall;
+use baton_delivery::links::MessageLinks;
 use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, WebOrigin};
 use baton_model::text_id::KeyName;
 use baton_model::time::{saturating_add, to_millis};
+use baton_ports::clock::Clock;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::server::admitted_call::AdmittedCall;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::access_service_client::AccessServiceClient;
@@ -28,6 +33,9 @@ const ORIGINS_MAX: usize = 100;
 
 pub(crate) struct AccessService {
     pub(crate) keys: Arc<KeyStore>,
+    pub(crate) config: Arc<Config>,
+    pub(crate) links: MessageLinks,
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) forwarder: Forwarder,
 }
 
@@ -96,6 +104,18 @@ impl pb::access_service_server::AccessService for AccessService {
     ) -> Result<Response<pb::Closing>, Status> {
         let here = |request| self.keys.secure_cluster(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::close_cluster)).await
+    }
+
+    async fn get_authority(&self, _: Request<pb::GetAuthorityRequest>) -> Result<Response<pb::Authority>, Status> {
+        Ok(Response::new(self.authority()?))
+    }
+
+    async fn create_login_link(
+        &self,
+        request: Request<pb::CreateLoginLinkRequest>,
+    ) -> Result<Response<pb::LoginLink>, Status> {
+        let key = request.extensions().get::<Arc<AdmittedCall>>().and_then(|call| call.secret());
+        Ok(Response::new(self.login_link(key, &request.get_ref().name)?))
     }
 }
 

@@ -78,7 +78,13 @@ impl ManagementApi {
     }
 
     fn access(&self, port: PortKind) -> AccessService {
-        AccessService { keys: self.keys(), forwarder: self.node.forwarder(port) }
+        AccessService {
+            keys: self.keys(),
+            config: Arc::clone(&self.node.config),
+            links: self.node.links.clone(),
+            clock: Arc::clone(&self.node.clock),
+            forwarder: self.node.forwarder(port),
+        }
     }
 
     fn backups(&self, port: PortKind) -> BackupService {

@@ -10,6 +10,10 @@ use baton_model::ids::NodeId;
 /// How long the response is delayed for a caller that has failed to authenticate too often.
 pub const FAILURE_DELAY: Duration = Duration::from_secs(1);
 
+/// The kind under which the API seals a login link, and the console opens it. Like a session of the console, the link
+/// contains its expiry in Unix seconds, an API key and the user's name, separated by spaces.
+pub const LOGIN_LINK_KIND: &str = "console logins";
+
 /// Decides which calls a server admits. It runs for every call, so it must be cheap and must not block.
 pub trait Gatekeeper: Send + Sync {
     /// Authorises a call and returns the caller's identity. Called repeatedly while a call stays open.

@@ -202,6 +202,8 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.admin.v1.AccessService/RotateKey", AccessRequirement::AdminAlways),
     unary("/baton.admin.v1.AccessService/RevokeKey", AccessRequirement::AdminAlways),
     unary("/baton.admin.v1.AccessService/CloseCluster", AccessRequirement::AdminAlways),
+    unary("/baton.admin.v1.AccessService/GetAuthority", AccessRequirement::AnyKey),
+    unary("/baton.admin.v1.AccessService/CreateLoginLink", READ),
     unary("/grpc.health.v1.Health/Check", AccessRequirement::Nothing),
     stream("/grpc.health.v1.Health/Watch", AccessRequirement::Nothing),
     stream("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", AccessRequirement::AnyKey),

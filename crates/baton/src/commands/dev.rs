@@ -10,7 +10,7 @@ use baton_config::{
     TelemetryConfig, listen_address,
 };
 use baton_ctl::documents::DocumentSources;
-use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints};
+use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints, ProcessEnv, current_context};
 
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -88,7 +88,7 @@ pub(crate) struct DevArgs {
 }
 
 impl DevArgs {
-    pub(crate) async fn run(self) -> Result<CliExit, CliError> {
+    pub(crate) async fn run(self, process_env: &ProcessEnv) -> Result<CliExit, CliError> {
         if self.nodes > 1 && (self.grpc.is_some() || self.http.is_some()) {
             let message = "--grpc and --http cannot be used with more than one node";
             return Err(CliError::usage(message, "omit --grpc and --http, so that each node picks free ports"));
@@ -108,9 +108,12 @@ impl DevArgs {
         let http: Vec<String> = nodes.http().await.iter().map(|address| format!("http://{address}")).collect();
         let version = self.publish(&endpoints).await?;
         let version = version.map_or_default(|version| format!("documents version {version}\n"));
+        let context = current_context(process_env).map_or_default(|name| {
+            format!("Commands use the context `{name}`. To reach this cluster, set BATON_ENDPOINT={}\n", endpoints[0])
+        });
         let text = format!(
             "gRPC      {}\nHTTP      {}\nconsole   {}/console\npublic    {pages}\nsocket    {}\nmessages  {}\n\
-             {version}Press Ctrl-C to stop the cluster and delete its data.\n",
+             {version}{context}Press Ctrl-C to stop the cluster and delete its data.\n",
             endpoints.join(","),
             http.join(","),
             http[0],

@@ -1,11 +1,13 @@
 //! `baton serve`
 
-use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::io::{self, ErrorKind, IsTerminal, Write};
+use std::path::{Path, PathBuf};
 
 use baton_config::LoadedConfig;
+use baton_control::access::SOCKET_FILE;
 use baton_control::membership::bootstrap::BootstrapError;
-use baton_ctl::{CliError, CliExit};
+use baton_control::membership::identity::NodeIdentity;
+use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints, FirstContext, ProcessEnv};
 use baton_delivery::providers::ProviderSetupError;
 use baton_node::{BootstrapMode, FatalNodeError, RunningNode, StartError};
 use serde_json::{Value, json};
@@ -19,6 +21,8 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Initialise a single-node cluster if the data directory is empty; otherwise this flag has no effect
+    ///
+    /// The cluster is secured, and gets a CA and an admin API key, which is saved in a context.
     #[arg(long)]
     init: bool,
     /// Ask callers to try again until the cluster is restored or has documents, as `cluster.await_restore` does
@@ -30,7 +34,7 @@ pub(crate) struct ServeArgs {
 }
 
 impl ServeArgs {
-    pub(crate) async fn run(self) -> Result<CliExit, CliError> {
+    pub(crate) async fn run(self, process_env: &ProcessEnv) -> Result<CliExit, CliError> {
         let offset = self.test_clock_offset.map(|file| ("clock.test_offset_file", json!(file)));
         let await_restore = self.await_restore.then_some(("cluster.await_restore", json!(true)));
         let flags: Vec<(&str, Value)> = offset.into_iter().chain(await_restore).collect();
@@ -41,6 +45,8 @@ impl ServeArgs {
         loaded.log_warnings();
         super::ignore_file_size_signal()?;
         let bootstrap_mode = if self.init { BootstrapMode::SingleNode } else { BootstrapMode::AsConfigured };
+        let directory = loaded.config.storage.dir.clone();
+        let is_first_start = self.init && matches!(NodeIdentity::read(&directory), Ok(None));
         let started = tokio::select! {
             started = RunningNode::start(loaded.config, bootstrap_mode) => started,
             // Starting may take indefinitely, while the node waits to be initialised or to join a cluster.
@@ -48,7 +54,14 @@ impl ServeArgs {
         };
         let node =
             started.map_err(|error| CliError::new(CliExit::Failed, super::error_chain(&error), advice(&error)))?;
+        let welcome = async {
+            if is_first_start && let Err(error) = welcome(&directory, process_env).await {
+                tracing::warn!("cannot prepare the first login: {}; {}", error.message, FirstContext::ADVICE);
+            }
+            std::future::pending::<()>().await;
+        };
         tokio::select! {
+            () = welcome => {}
             signalled = super::wait_for_stop_signal() => signalled?,
             failure = node.failed() => {
                 node.abandon().await;
@@ -68,6 +81,21 @@ impl ServeArgs {
         node.stop().await;
         Ok(CliExit::Success)
     }
+}
+
+/// Saves the first context of a new cluster. Only a terminal gets a login link, because any other output may be a log.
+async fn welcome(directory: &Path, process_env: &ProcessEnv) -> Result<(), CliError> {
+    let socket = Endpoints { urls: vec![format!("unix:{}", directory.join(SOCKET_FILE).display())] };
+    let Some(context) = FirstContext::create(&ClusterConnection::open(&socket).await?, process_env).await? else {
+        return Ok(());
+    };
+    tracing::info!("{}", context.describe());
+    if io::stdout().is_terminal() {
+        let link = context.login_link(process_env).await?;
+        // The terminal may have been closed.
+        let _ = writeln!(io::stdout(), "\nLog in to the console with this link, which works once:\n\n  {link}\n");
+    }
+    Ok(())
 }
 
 /// Returns advice for a start-up error whose message has none.
@@ -102,7 +130,7 @@ mod tests {
 
     #[test]
     fn open_file_limit_is_not_reported_as_a_full_disk() {
-        let of = |code| fatal_error_advice(&std::io::Error::from_raw_os_error(code).to_string());
+        let of = |code| fatal_error_advice(&io::Error::from_raw_os_error(code).to_string());
         assert!(of(24).contains("ulimit"));
         assert!(of(28).contains("disk space"));
     }

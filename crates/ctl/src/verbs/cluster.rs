@@ -4,6 +4,7 @@ mod advance_clock;
 mod archive;
 mod audit;
 mod balancer;
+pub(crate) mod ca;
 mod catch_up;
 mod check;
 mod diagnose;
@@ -39,6 +40,8 @@ pub enum ClusterVerb {
     Init(init::ClusterInitArgs),
     /// Show or renew the token that new nodes need to join
     Token(token::ClusterTokenArgs),
+    /// Print the CA file with which clients verify the nodes
+    Ca,
     /// Require TLS and an API key from clients, and certificates from nodes
     ///
     /// If the cluster cannot be secured yet, the command lists the reasons.
@@ -137,7 +140,8 @@ impl ClusterVerb {
         process_env: &ProcessEnv,
     ) -> Result<CommandOutput, CliError> {
         match self {
-            Self::Init(verb) => verb.run(connection).await,
+            Self::Init(verb) => verb.run(connection, process_env).await,
+            Self::Ca => ca::run(connection).await,
             Self::Token(verb) => verb.run(connection).await,
             Self::Secure(verb) => verb.run(connection).await,
             Self::Diagnose(verb) => verb.run(connection).await,

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::admin::v1::{InitResponse, IssuedKey, JoinToken};
+use super::admin::v1::{InitResponse, IssuedKey, JoinToken, LoginLink};
 use super::peer::v1::{JoinRequest, JoinResponse};
 use super::v1::{InboxKey, ListInboxRequest, UpdateInboxRequest};
 
@@ -54,7 +54,7 @@ macro_rules! hidden {
     };
 }
 
-hidden!(JoinResponse, JoinToken, InboxKey, ListInboxRequest, UpdateInboxRequest);
+hidden!(JoinResponse, JoinToken, LoginLink, InboxKey, ListInboxRequest, UpdateInboxRequest);
 
 #[cfg(test)]
 mod tests {

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Response};
 
 use crate::verbs::by::by;
-use crate::{CliError, ClusterConnection, CommandOutput};
+use crate::{CliError, ClusterConnection, CommandOutput, FirstContext, ProcessEnv};
 
 /// How long the node may take to serve again after it has been initialised.
 const START_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -32,7 +32,11 @@ pub struct ClusterInitArgs {
 }
 
 impl ClusterInitArgs {
-    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
+    pub(super) async fn run(
+        self,
+        connection: &ClusterConnection,
+        process_env: &ProcessEnv,
+    ) -> Result<CommandOutput, CliError> {
         let Self { nodes, cluster_id, by } = self;
         let request = admin::InitRequest { nodes, cluster_id, by };
         // Of several endpoints, only the one that took this call will serve.
@@ -45,6 +49,13 @@ impl ClusterInitArgs {
         // The cluster exists either way, so a timeout must not hide its token.
         if timeout(START_WAIT_MAX, until_serving(&node)).await.is_err() {
             output.text.push_str("\n\nwarning: the node does not respond yet; see its log");
+        }
+        if super::token::is_complete(&initialised.join_token) {
+            let note = match FirstContext::create(connection, process_env).await {
+                Ok(context) => context.map_or_default(|context| context.describe()),
+                Err(error) => format!("warning: no context was saved: {}; {}", error.message, FirstContext::ADVICE),
+            };
+            output.text = format!("{}\n\n{note}", output.text);
         }
         Ok(output)
     }

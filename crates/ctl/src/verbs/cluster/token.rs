@@ -77,7 +77,7 @@ pub(super) fn configuration(cluster_id: &str, join_token: &str, seeds: &[String]
     format!("[cluster]\nid = \"{cluster_id}\"\njoin_token = \"{join_token}\"\nseeds = {seeds:?}")
 }
 
-fn is_complete(join_token: &str) -> bool {
+pub(super) fn is_complete(join_token: &str) -> bool {
     matches!(CompleteJoinToken::parse(join_token), Ok(Some(_)))
 }
 
