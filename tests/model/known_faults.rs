@@ -11,7 +11,7 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 6] = [
+const KNOWN_FAULTS: [KnownFault; 8] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
     // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
@@ -20,6 +20,10 @@ const KNOWN_FAULTS: [KnownFault; 6] = [
     KnownFault { name: "merge-takes-other-copy", is_shown_by: sends_late_copy_before_merge },
     // Insights keep the whole order: `cart a; cart b; order a tea; refund b tea; merge b a`.
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
+    // The order does not count: `join a x; cart a; pause a; cart b; merge a b; order b bag late 3`.
+    KnownFault { name: "merge-forgets-earlier-entry", is_shown_by: sends_late_order_after_merge },
+    // The timestamps decide: `address b x; opt-in a; backup; merge a b; withdraw b late 4; restore-supplement`.
+    KnownFault { name: "restore-merges-after-late-opt-out", is_shown_by: restores_merge_and_late_opt_out },
     // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
     // The customer is missing: `join a x; backup; erase a; allow a; opt-in a; restore-supplement; cart b; merge a b`.
@@ -59,6 +63,17 @@ fn merges_refund_with_its_order(model: &Model, operation: Operation) -> bool {
     let [a, b] = Id::ACCOUNTS.map(|id| &model.customer(id).ledger);
     let have_both_entered = a.has_entered() && b.has_entered();
     matches!(operation, Operation::Merge(..)) && have_both_entered && (a.has_refund_for(b) || b.has_refund_for(a))
+}
+
+fn sends_late_order_after_merge(model: &Model, operation: Operation) -> bool {
+    let Some(sent) = model.event_of(operation).filter(|sent| sent.before_step.is_some()) else { return false };
+    matches!(sent.event, Event::Order(_)) && model.primary(Id::A) == model.primary(Id::B)
+}
+
+fn restores_merge_and_late_opt_out(model: &Model, operation: Operation) -> bool {
+    let Some(backup) = model.backup() else { return false };
+    let is_such_merge = |id| model.primary(id) != backup.primary(id) && model.has_opt_out_dated_before(backup, id);
+    operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(is_such_merge)
 }
 
 fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {

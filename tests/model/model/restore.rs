@@ -8,6 +8,11 @@ use super::{Model, Truth, require};
 use crate::operation::{Event, Id, Mailbox};
 
 impl Model {
+    /// Whether the customer has an opt-out that arrived after a backup, with a timestamp from before it.
+    pub fn has_opt_out_dated_before(&self, backup: &Self, id: Id) -> bool {
+        self.customer(id).opt_outs.iter().any(|opt_out| opt_out.step > backup.step && opt_out.at < backup.now())
+    }
+
     /// A newer backup supplies the suppression list, the erasures and the opt-outs, but no opt-ins or merges.
     pub(super) fn restore_older_backup(&mut self) -> Option<()> {
         let (lost, since) = self.return_to_backup()?;
