@@ -69,6 +69,13 @@ impl Model {
             if self.customer(id).state == State::Living {
                 self.erase(id)?;
             }
+            // The newer erasure keeps no opt-out that the customer had reversed by then.
+            let newer = &lost.customers[id as usize];
+            for opt_out in &mut self.customers[id as usize].opt_outs {
+                if !newer.opt_outs.iter().any(|kept| kept.is_same(opt_out) && kept.holds.is_certain()) {
+                    opt_out.holds = opt_out.holds & Truth::Maybe;
+                }
+            }
         }
         for id in Id::ALL {
             let newer = &lost.customers[id as usize];
