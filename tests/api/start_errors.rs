@@ -72,3 +72,15 @@ async fn an_unsecured_cluster_starts_only_with_the_setting_that_accepts_it() {
         assert!(output.contains("node.insecure_plaintext = true") && output.contains("To secure it"), "{output}");
     }
 }
+
+#[test]
+fn an_archive_in_a_bucket_needs_a_recipient_or_none() {
+    let directory = tempfile::tempdir().unwrap();
+    let bucket = [("BATON__ARCHIVE__LOCATION", "s3://shop/archive".to_owned())];
+    let check = "\"$0\" config check || exit 1";
+    let choice = "BATON__ARCHIVE__RECIPIENTS=none \"$0\" config check && exec \"$0\" serve";
+    for script in [check, choice] {
+        let output = start_error(directory.path(), script, &bucket);
+        assert!(output.contains("archive.recipients: s3://shop/archive") && output.contains("`none`"), "{output}");
+    }
+}

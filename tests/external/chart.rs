@@ -67,9 +67,15 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
         release.object("CronJob", "baton-backup")["spec"]["jobTemplate"]["spec"]["activeDeadlineSeconds"],
         82_800
     );
-    for mistake in
-        ["replica=5", "replicas=2", "keys.shop.roles={root}", "backup.location=/backups", "generateSecrets=false"]
-    {
+    for mistake in [
+        "replica=5",
+        "replicas=2",
+        "keys.shop.roles={root}",
+        "backup.location=/backups",
+        "generateSecrets=false",
+        "backup.location=s3://shop/backups",
+        "archive.location=s3://shop/archive",
+    ] {
         try_run(directory, &format!("helm template baton {CHART} --set {mistake}")).await.expect_err(mistake);
     }
     for pod in [node(&release), backup(&release)].map(|template| &template["spec"]) {

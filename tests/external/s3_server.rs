@@ -49,6 +49,9 @@ pub(crate) async fn a_backup_in_a_bucket_comes_back_whole() -> Result<String, Sk
         accepted(node.connection(), events.iter().map(|number| wrote(&customers, *number)).collect()).await;
     }
 
+    let mut undecided = server.command(&node, &["backup", "s3://shop/baton"]);
+    let refused = undecided.env_remove("BATON_BACKUP_RECIPIENT").output().await.unwrap();
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("--recipient: s3://shop/baton/"), "{refused:?}");
     let first = server.run_json(&node, &["backup", "s3://shop/baton"], 0).await;
     let parts = first["backup"]["parts"].as_array().unwrap().iter();
     let (bytes, largest) = parts.map(|part| (part["bytes"].as_u64(), part["file"].as_str().unwrap())).max().unwrap();
@@ -212,7 +215,7 @@ impl S3Server {
         let mut command = Command::new(baton());
         command.args(args).args(["--endpoint", node.endpoint(), "--output", "json"]).env_clear();
         command.env("HOME", self.directory.path()).env("AWS_CA_BUNDLE", self.directory.path().join("cert.pem"));
-        command.env("AWS_EC2_METADATA_DISABLED", "true").kill_on_drop(true);
+        command.env("BATON_BACKUP_RECIPIENT", "none").env("AWS_EC2_METADATA_DISABLED", "true").kill_on_drop(true);
         command
     }
 

@@ -110,7 +110,7 @@ async fn start(server: &S3Server, provider: &FakeHttpServer, shard_count: u32, p
         ..LocalClusterConfig::new(baton(), 3)
     };
     let settings = format!(
-        "archive = {{location = 's3://shop/archive', interval_seconds = 2}}
+        "archive = {{location = 's3://shop/archive', interval_seconds = 2, recipients = ['none']}}
         delivery.providers.out = {{type = 'webhook', url = '{}', secret = 'whsec_{}', per_second = {per_second}}}",
         provider.origin(),
         "eHh4".repeat(8)
