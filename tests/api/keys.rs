@@ -11,7 +11,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::harness::NodeProcess;
-use crate::harness::{TestEventStream, baton, eventually, get, start_secured};
+use crate::harness::{TestEventStream, baton, eventually, get, start_secured, start_with_certificate_files};
 
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
@@ -44,7 +44,7 @@ async fn a_key_is_rotated_expires_and_is_revoked_with_its_streams() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn records_name_the_key_and_nothing_keeps_its_secret() {
-    let (mut cluster, admin) = start_secured("telemetry.filter = 'info,baton=trace'").await;
+    let (mut cluster, admin) = start_with_certificate_files("telemetry.filter = 'info,baton=trace'").await;
     let desk = admin.with_key("create desk --role ingest,approver").await;
     desk.run("event send grace --trait plan=pro").await;
     desk.run("customer pause grace --reason holiday").await;
@@ -77,7 +77,7 @@ async fn records_name_the_key_and_nothing_keeps_its_secret() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn context_credentials_apply_only_to_their_cluster() {
-    let (cluster, admin) = start_secured("").await;
+    let (cluster, admin) = start_with_certificate_files("").await;
     let home = cluster.directory();
     let key = admin.key.unwrap();
     fs::write(home.join("admin.key"), format!("\u{feff}{key}\r\n")).unwrap();
@@ -118,7 +118,7 @@ async fn context_credentials_apply_only_to_their_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_is_unready_while_its_certificate_is_expired() {
-    let (mut cluster, admin) = start_secured("").await;
+    let (mut cluster, admin) = start_with_certificate_files("").await;
     let renew = format!("cert node node-1 127.0.0.1 --dir {}", cluster.directory().join("certs").display());
     admin.run(&format!("{renew} --for 5s")).await;
     let says_so =
@@ -135,7 +135,7 @@ async fn node_is_unready_while_its_certificate_is_expired() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_warns_while_the_certificate_lacks_the_advertised_name() {
-    let (cluster, admin) = start_secured("node.advertise_grpc = 'baton.invalid:7400'").await;
+    let (cluster, admin) = start_with_certificate_files("node.advertise_grpc = 'baton.invalid:7400'").await;
     let warns = async || admin.run("cluster health").await.contains("does not name `baton.invalid`");
     eventually("health warns", async || warns().await.then_some(())).await;
     let certificates = cluster.directory().join("certs");
@@ -154,7 +154,7 @@ async fn a_configured_admin_key_counts_when_a_cluster_is_secured() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_ca_makes_the_cluster_unhealthy() {
-    let (cluster, _) = start_secured("").await;
+    let (cluster, _) = start_with_certificate_files("").await;
     let now = tests::waiting::now();
     let day = jiff::SignedDuration::from_hours(24);
     let ca = CertificateAuthority::create(now - day * 2, day).unwrap();

@@ -32,6 +32,7 @@ const READ: &str = "/baton.v1.DefinitionService/List";
 async fn cluster(secured: bool, later: usize) -> LocalCluster {
     let config = LocalClusterConfig {
         secured,
+        certificate_files: true,
         late_nodes: later,
         shard_count: 3,
         elections: Some(ElectionTimeouts::RELAXED),

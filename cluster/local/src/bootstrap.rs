@@ -4,6 +4,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -14,6 +15,10 @@ use tokio::process::Command;
 use crate::config::LocalClusterConfig;
 use crate::node::LocalNode;
 use crate::probe;
+
+/// Keeps the context of a new cluster out of the user's own file.
+pub(crate) const CONTEXTS_VARIABLE: &str = "BATON_CONTEXTS";
+pub(crate) const CONTEXTS_FILE: &str = "contexts.toml";
 
 /// What `baton cluster init -o json` prints.
 #[derive(Debug, Clone, Deserialize)]
@@ -33,16 +38,16 @@ pub(crate) async fn init(config: &LocalClusterConfig, first: &LocalNode) -> Resu
     let mut arguments = vec!["cluster", "init", "--by", "baton-local-cluster", "--output", "json"];
     arguments.extend(["--endpoint", &endpoint, "--nodes", &nodes]);
     arguments.extend(config.cluster_id.iter().flat_map(|id| ["--cluster-id", id]));
-    serde_json::from_str(&run_baton(config, &arguments).await?).map_err(|error| {
+    serde_json::from_str(&run_baton(config, first.home(), &arguments).await?).map_err(|error| {
         // The output is omitted, because it may contain the token.
         format!("did not print the expected cluster_id and join_token: {error}")
     })
 }
 
 /// Runs `baton` and returns its output. The error describes how it failed.
-pub(crate) async fn run_baton(config: &LocalClusterConfig, arguments: &[&str]) -> Result<String, String> {
+pub(crate) async fn run_baton(config: &LocalClusterConfig, home: &Path, arguments: &[&str]) -> Result<String, String> {
     let mut command = Command::new(&config.binary);
-    command.args(arguments);
+    command.args(arguments).env(CONTEXTS_VARIABLE, home.join(CONTEXTS_FILE));
     // The user's own settings refer to another cluster.
     for variable in ["BATON_CA", "BATON_CONTEXT", "BATON_KEY", "BATON_KEY_FILE"] {
         command.env_remove(variable);

@@ -108,7 +108,7 @@ impl LocalCluster {
         self.admin_key.as_deref()
     }
 
-    /// Returns the path of the CA certificate, if the cluster was started secured. The node certificates are in the
+    /// Returns the path of the CA certificate, if the cluster was started secured. Any node certificates are in the
     /// same directory.
     pub fn ca_certificate(&self) -> Option<PathBuf> {
         self.config.secured.then(|| self.directory().join(secured::CERTIFICATES).join("ca.pem"))
@@ -192,7 +192,7 @@ impl LocalCluster {
     }
 
     async fn launch(&mut self) -> Result<(), ClusterStartError> {
-        if self.config.secured {
+        if self.config.secured && self.config.certificate_files {
             secured::create_certificates(&mut self.config, self.directory.path())
                 .await
                 .map_err(ClusterStartError::Securing)?;
@@ -214,6 +214,9 @@ impl LocalCluster {
         }
         let max = self.config.start_max;
         self.wait_until_ready(max).await?;
+        if let Some(file) = self.ca_certificate().filter(|_| !self.config.certificate_files) {
+            secured::save_ca(&self.config, &self.nodes[0], &file).await.map_err(ClusterStartError::Securing)?;
+        }
         if self.config.secured {
             self.admin_key = Some(
                 secured::create_admin_key(&self.config, &self.nodes[0]).await.map_err(ClusterStartError::Securing)?,
@@ -267,8 +270,11 @@ fn launch(config: &LocalClusterConfig, directory: &ClusterDirectory, number: usi
         vec!["serve".to_owned(), "--config".to_owned(), directory.settings(number).display().to_string()];
     arguments.extend((config.nodes == 1).then(|| "--init".to_owned()));
     arguments.extend(settings::options(config, number).flat_map(|options| options.flags.clone()));
-    let environment = settings::options(config, number).flat_map(|options| options.environment.clone()).collect();
     let home = directory.home(number);
+    // The node runs in its home.
+    let contexts = (bootstrap::CONTEXTS_VARIABLE.to_owned(), bootstrap::CONTEXTS_FILE.to_owned());
+    let environment = settings::options(config, number).flat_map(|options| options.environment.clone());
+    let environment = environment.chain([contexts]).collect();
     let log = directory.log(number);
     LaunchSpec { binary: config.binary.clone(), arguments, environment, home, log, has_tls: config.secured }
 }

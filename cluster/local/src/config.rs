@@ -26,8 +26,10 @@ pub struct LocalClusterConfig {
     pub elections: Option<ElectionTimeouts>,
     /// Whether nodes reach each other through relays, so that the network can be broken.
     pub relays: bool,
-    /// Whether to initialise the cluster with TLS, its own CA and an admin key.
+    /// Whether the cluster is secured, and gets an admin key.
     pub secured: bool,
+    /// Whether the nodes of a secured cluster get certificates from `baton cert`, instead of managed ones.
+    pub certificate_files: bool,
     /// Options for all nodes.
     pub every_node: NodeOptions,
     /// Further options for individual nodes, by node number.
@@ -71,6 +73,7 @@ impl LocalClusterConfig {
             elections: None,
             relays: false,
             secured: false,
+            certificate_files: false,
             every_node: NodeOptions::default(),
             per_node: BTreeMap::new(),
             start_max: START_MAX,

@@ -33,7 +33,10 @@ async fn services_and_apps_keep_their_keys() {
     for _ in 0..2 {
         let restored: Value =
             admin.run(&format!("restore {with} --only-keys --except-key leaked -o json")).await.parse().unwrap();
-        assert_eq!(restored["keys"], json!({"admin": "admin-restored", "shop": "shop", "site": "site"}));
+        assert_eq!(
+            restored["keys"],
+            json!({"admin": "admin-restored", "first-admin": "first-admin-restored", "shop": "shop", "site": "site"})
+        );
     }
     for (caller, expected) in [(&admin, true), (&old_admin, true), (&shop, true), (&leaked, false), (&revoked, false)] {
         assert_eq!(works(caller).await, expected, "{caller:?}");
@@ -70,7 +73,7 @@ async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest_intact_one
     let (_new, admin) = start_secured(SETTINGS).await;
     let restore = format!("restore {} --keys -o json", older["place"].as_str().unwrap());
     let restored: Value = admin.run(&restore).await.parse().unwrap();
-    assert_eq!(restored["keys"], json!({"admin": "admin-restored"}));
+    assert_eq!(restored["keys"], json!({"admin": "admin-restored", "first-admin": "first-admin-restored"}));
     assert!(restored.to_string().contains("skipped the opt-outs and the revoked keys of a newer backup"), "{restored}");
     assert!(admin.run("suppression list").await.contains("ada@example.org"));
 }

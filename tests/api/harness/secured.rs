@@ -10,15 +10,28 @@ use tests::caller::TestCaller;
 use tests::raw::reason;
 use tonic::Streaming;
 
-use super::{baton, identify};
+use super::{baton, eventually, identify};
 
 /// Starts a secured node with these settings, and returns a caller with its admin key.
 pub(crate) async fn start_secured(settings: &str) -> (LocalCluster, TestCaller) {
+    start(settings, false).await
+}
+
+/// Like [`start_secured`], for a node with a `tls` section.
+pub(crate) async fn start_with_certificate_files(settings: &str) -> (LocalCluster, TestCaller) {
+    start(settings, true).await
+}
+
+async fn start(settings: &str, certificate_files: bool) -> (LocalCluster, TestCaller) {
     let mut config = LocalClusterConfig::new(baton(), 1);
+    config.certificate_files = certificate_files;
     config.shard_count = 1;
     config.secured = true;
     config.every_node.settings = settings.parse().unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
+    let has_context =
+        async || (certificate_files || cluster.node(1).home().join("contexts.toml").exists()).then_some(());
+    eventually("the first start has created its key", has_context).await;
     let admin = TestCaller::admin(&cluster, 1);
     (cluster, admin)
 }
