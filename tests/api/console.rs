@@ -406,3 +406,16 @@ async fn a_live_page_ends_with_its_session_or_its_key() {
         both.await.expect("the stream ends");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_page_or_action_answers_without_a_login_even_behind_a_local_proxy() {
+    let fixture = ConsoleFixture::start(1).await;
+    let console = fixture.console(1).replace("https", "http");
+    let others = ["live?of=/console/overview", "mail", "insights.csv", "members.csv", "preview", "patch", "audit"];
+    let pages = PAGES.into_iter().map(|(page, _)| (page, &[][..])).chain(others.map(|page| (page, &[][..])));
+    let actions = PAGES.into_iter().flat_map(|(_, forms)| forms.split_whitespace()).chain(["save", "import", "images"]);
+    for (path, options) in pages.chain(actions.map(|action| (action, &["--data", "customer=ada"][..]))) {
+        let reply = TestCaller::default().curl(&format!("{console}/{path}"), options).await;
+        assert!(reply.status == 401 && !reply.body.contains("ada@example.org"), "{path}: {reply:?}");
+    }
+}

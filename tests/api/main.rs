@@ -65,6 +65,7 @@ mod revenue;
 mod review;
 mod roles;
 mod schema;
+mod secure_start;
 mod segment_api;
 mod segment_export;
 mod sensitive;
