@@ -7,11 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
-use baton_net::{CertificateFiles, Dialer, NodeCertificates, PeerTls};
+use baton_model::ids::NodeId;
+use baton_net::{CertificateFiles, CertificateRequest, Dialer, NodeCertificates, PeerTls, TrustedCas};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as EventResult;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
-use serde_json::json;
+use jiff::SignedDuration;
+use serde_json::{Value, json};
 use tests::binary::baton;
 use tests::caller::TestCaller;
 use tests::events::identify;
@@ -185,6 +187,72 @@ async fn credentials_rotate_under_load_and_an_isolated_node_refuses_commands() {
         call(&mut TestCaller::new(cluster.node(1).socket()).channel().await, diagnose, &[], empty()).await,
         "OK"
     );
+}
+
+/// Nodes with managed certificates, which last a minute.
+async fn managed_cluster(nodes: usize) -> LocalCluster {
+    let mut config = LocalClusterConfig {
+        secured: true,
+        shard_count: 3,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::new(baton(), nodes)
+    };
+    config.every_node.settings = "node.certificate_minutes = 1".parse().unwrap();
+    LocalCluster::start(config).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn managed_certificates_renew_under_load_and_a_node_returns_after_its_own_has_expired() {
+    let _turn = lock_cluster_tests().await;
+    let mut cluster = managed_cluster(4).await;
+    let admin = TestCaller::admin(&cluster, 1);
+    admin.until_settled().await;
+    admin.run("cluster maintenance 4 --wait").await;
+    cluster.node_mut(4).stop().await.unwrap();
+    let (key, keys) = watch::channel(admin.key.clone());
+    let load = [1, 2, 3].map(|node| tokio::spawn(send(TestCaller::admin(&cluster, node), keys.clone())));
+    // By then every certificate from before the load has expired.
+    sleep(Duration::from_secs(70)).await;
+    drop(key);
+    for accepted in load {
+        assert!(accepted.await.unwrap() > 100);
+    }
+    cluster.node_mut(4).start().unwrap();
+    admin.run("cluster maintenance 4 --off").await;
+    cluster.wait_until_ready(READY_MAX).await.unwrap();
+    let health = admin.run("cluster health --wait=1m").await;
+    assert!(!health.contains("certificate"), "{health}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_managed_certificate_is_good_only_for_its_own_node_until_that_is_removed() {
+    let _turn = lock_cluster_tests().await;
+    let cluster = managed_cluster(4).await;
+    let port = cluster.node(1).peer().to_string();
+    let ask = async |dialer: &Dialer, node: &str, path: &str| {
+        let mut channel = dialer.clone().lazy(&Endpoint::from_shared(format!("http://{port}")).unwrap(), READY_MAX);
+        let caller = [("baton-cluster", cluster.cluster_id().unwrap()), ("baton-node", node)];
+        call(&mut channel, path, &caller, empty()).await
+    };
+    let identity: Value = fs::read_to_string(cluster.node(4).home().join("data/node.json")).unwrap().parse().unwrap();
+    let id = identity["node"].as_u64().unwrap();
+    let lifetime = SignedDuration::from_hours(1);
+    let request = CertificateRequest { node: NodeId(id), hosts: Vec::new(), lifetime, root_secret: None };
+    let cluster_ca = serde_json::from_value(identity["cluster_ca"].clone()).unwrap();
+    let certificates = NodeCertificates::issue(cluster_ca, request).unwrap();
+    let own = Dialer::Peer(PeerTls { certificates, is_required: Arc::new(true.into()) }, port.clone());
+    let stranger = Dialer::Tls(TrustedCas::from_file(&cluster.ca_certificate().unwrap()).unwrap());
+    let id = id.to_string();
+    for path in [VOTE, READ] {
+        assert_eq!(ask(&own, &id, path).await, "OK");
+        assert_eq!(ask(&own, "1", path).await, "WRONG_CERTIFICATE");
+        assert_eq!([ask(&stranger, "0", path).await, ask(&stranger, &id, path).await], ["NODE_UNLISTED"; 2]);
+        assert_eq!(ask(&Dialer::Plain, &id, path).await, "TLS_REQUIRED");
+    }
+    let admin = TestCaller::admin(&cluster, 1);
+    admin.run(&format!("cluster decommission {id} --wait")).await;
+    eventually("it is removed", async || admin.try_run(&format!("cluster remove {id}")).await.ok()).await;
+    eventually("it is refused", async || (ask(&own, &id, VOTE).await == "NODE_REMOVED").then_some(())).await;
 }
 
 /// Sends events without retries to one node, which forwards most. No call may fail or have an unknown outcome. Returns
