@@ -130,6 +130,7 @@ const CASES: &[Case] = &[
     ("a_nats_header_in_latin1_blocks_nothing", || Box::pin(brokers::nats::a_header_that_is_not_utf8_blocks_nothing())),
     ("a_wrong_nats_login_is_reported", || Box::pin(brokers::nats::wrong_login_is_reported())),
     ("last_release::rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
+    ("last_release::a_secured_cluster_upgrades", || Box::pin(released_nodes::rolling_upgrade_of_a_secured_cluster())),
     ("last_release::stored_opt_outs_protect_addresses", || Box::pin(released_permissions::they_protect_recipients())),
     ("last_release::only_proven_claims_are_merged", || Box::pin(released_permissions::merging_begins())),
     ("last_release::a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),

@@ -4,7 +4,7 @@
 use std::fs;
 use std::time::Duration;
 
-use baton_client::{Answer, Client, ClientConfig};
+use baton_client::{Answer, Client};
 use baton_local_cluster::{LocalCluster, LocalClusterConfig, LocalNode};
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
@@ -27,11 +27,21 @@ const FAILED_TRANSFERS_MAX: usize = 2;
 const READY_MAX: Duration = Duration::from_mins(1);
 
 pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped> {
+    Box::pin(upgrade(false)).await
+}
+
+pub(crate) async fn rolling_upgrade_of_a_secured_cluster() -> Result<String, Skipped> {
+    Box::pin(upgrade(true)).await
+}
+
+/// Upgrades a cluster under load, and then secures it unless it is.
+async fn upgrade(secured: bool) -> Result<String, Skipped> {
     let launcher = Launcher::new("")?;
-    let mut cluster = LocalCluster::start(LocalClusterConfig::new(launcher.path(), 3)).await.unwrap();
-    let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
+    let config = LocalClusterConfig { secured, certificate_files: true, ..LocalClusterConfig::new(launcher.path(), 3) };
+    let mut cluster = LocalCluster::start(config).await.unwrap();
+    let operator = TestCaller { endpoint: cluster.endpoints().join(","), ..TestCaller::admin(&cluster, 1) };
+    let client = operator.client();
     let mut round = 0;
-    let operator = TestCaller::new(cluster.endpoints().join(","));
     let (stop, stopping) = watch::channel(false);
     let (progress, acknowledged) = watch::channel(0);
     let load = tokio::spawn(keep_loading(operator.clone(), stopping, progress));
@@ -72,7 +82,7 @@ pub(crate) async fn rolling_upgrade_from_the_release() -> Result<String, Skipped
             "{customer} is not as of round {round}: {known:?}"
         );
     }
-    let closing = tests::securing::secure_under_load(&mut cluster).await;
+    let closing = if secured { 0 } else { tests::securing::secure_under_load(&mut cluster).await };
     cluster.stop().await.unwrap();
     Ok(format!(
         "{opt_outs} opt-outs held; {} events were taken in {round} rounds, and {closing} while it was secured",
