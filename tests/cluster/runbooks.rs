@@ -23,7 +23,7 @@ async fn a_secured_cluster_is_set_up_and_repaired_as_the_manual_says() {
     let shell = OperatorShell::new();
     let output = shell.set_up();
     assert!(output.contains("healthy: 3 nodes are ready") && !output.contains("unsecured:"), "{output}");
-    assert!(output.contains(&format!("seeds = [\"{}.1:7401\"]", shell.network)), "{output}");
+    assert!(output.contains("/console/login?link="), "{output}");
     for secret in ["ada.key", "join.env"] {
         let mode = shell.path(secret).metadata().unwrap().permissions().mode();
         assert_eq!(mode & 0o077, 0, "others can read {secret}");
@@ -54,6 +54,6 @@ async fn one_node_starts_as_the_manual_says() {
     shell.run(&format!(
         "mkdir -p hosts/{host}; timeout 600 {serve} > hosts/{host}/log 2>&1 & echo $! > hosts/{host}/pid"
     ));
-    let is_ready = |output: &String| output.contains(r#""ready":true"#) && output.contains("# TYPE baton_");
+    let is_ready = |output: &String| output.contains(r#""ready":true"#) && output.contains("healthy: 1 node");
     eventually("the node is ready", async || shell.try_run(second_terminal).ok().filter(is_ready)).await;
 }

@@ -7,17 +7,25 @@ localise() {
          s,^host = \"smtp\..*,host = \"$NETWORK.25\",; s,^port = 587,port = 2525\nsecurity = \"plaintext\","
 }
 
+# Gives $host the directories and the unit of the Debian package.
+install_package() {
+    mkdir -p "$HOME/hosts/$host/etc/baton" "$HOME/hosts/$host/etc/systemd/system"
+    localise < "$HOME/cluster/systemd/baton.service" > "$HOME/hosts/$host/etc/systemd/system/baton.service"
+}
+
 ssh() (
     host=${1#root@}
     shift
-    mkdir -p "$HOME/hosts/$host/etc/systemd/system"
+    install_package
     cd "$HOME/hosts/$host"
+    export BATON_CONTEXTS="$PWD/contexts.toml"
     eval "$(echo "$*" | localise)"
 )
 
 scp() (
     target=${2#root@}
     host=${target%%:*}
+    install_package
     localise < "$1" > "$(echo "${target#*:}" | localise)"
 )
 
@@ -38,7 +46,3 @@ systemctl() {
         echo $! > pid
     fi
 }
-
-# The nodes run as the user of the test.
-groupadd() { :; }
-chgrp() { :; }

@@ -10,14 +10,8 @@ use crate::fixture::lock_cluster_tests;
 /// Installs a fourth host as the first three were.
 const FOURTH_HOST: &str = "
     host=node-4.example.internal
-    baton cert node $host
     sed s/node-3/node-4/ cluster/config/three-nodes/node-3.toml > node-4.toml
-    ssh root@$host mkdir -p /etc/baton/tls
-    scp certs/ca.pem root@$host:/etc/baton/tls/ca.pem
-    scp certs/$host.pem root@$host:/etc/baton/tls/node.pem
-    scp certs/$host.key root@$host:/etc/baton/tls/node.key
     scp node-4.toml root@$host:/etc/baton/node.toml
-    scp cluster/systemd/baton.service root@$host:/etc/systemd/system/baton.service
     scp join.env root@$host:/etc/baton/join.env
     ssh root@$host systemctl enable --now baton";
 
@@ -65,14 +59,13 @@ async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
 const PACKAGED_NODE: &str = r#"
 host=node-1.example.internal
 (cat cluster/debian/node.toml; printf '[node]\ngrpc = "%s:7400"\npeer = "%s:7401"\nhttp = "%s:7402"' $host $NETWORK.9 $host) > one.toml
-ssh root@$host mkdir -p /etc/baton
 scp one.toml root@$host:/etc/baton/node.toml
-scp cluster/systemd/baton.service root@$host:/etc/systemd/system/baton.service
 ssh root@$host systemctl enable --now baton
 curl --fail --silent --retry 10 --retry-all-errors http://$host:7402/livez
-baton context add own --endpoint $host:7400,node-2.example.internal:7400
-baton context use own
-baton cluster init --nodes 1
+ssh root@$host baton cluster init --nodes 1 --endpoint unix:/var/lib/baton/admin.sock
+ssh root@$host baton cluster ca > ca.pem
+ssh root@$host baton key create ada --role admin > ada.key
+baton context add own --endpoint $host:7400,node-2.example.internal:7400 --ca ca.pem --key-file ada.key
 baton cluster health --wait=1m"#;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -75,7 +75,7 @@ async fn replace_cluster(shell: &OperatorShell) {
     (1..=3).for_each(|host| shell.lose_disk(host));
     shell.run("for n in 1 2 3; do ssh root@node-$n.example.internal rm /etc/baton/join.env; done");
     let mut set_up = shell.runbook(SECURITY, "Set up a secured cluster");
-    set_up.fill("baton cluster health --wait=2m", "");
+    set_up.fill("ssh $first baton cluster health --wait=2m", "");
     set_up.begin_at("**2. ").run_blocks();
     shell.until("baton cluster health", "waiting for its restore").await;
 }
