@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
 
-use baton_local_cluster::LocalCluster;
+use baton_local_cluster::{LocalCluster, ReservedPort};
 use serde_json::Value;
 use tests::caller::TestCaller;
 use tests::curl::curl;
@@ -139,4 +139,22 @@ async fn after_a_restore_a_service_connects_with_its_old_key_and_ca_file() {
     for caller in [service, admin] {
         assert_eq!(caller.post("/baton.admin.v1.ClusterService/GetCluster", "{}").await.status, 200);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_script_can_wait_for_the_health_of_the_node_that_it_has_just_started() {
+    let directory = tempfile::tempdir().unwrap();
+    let command = |words: &[&str]| {
+        let mut command = Command::new(baton());
+        command.args(words).current_dir(&directory).env_clear().env("HOME", directory.path()).kill_on_drop(true);
+        command
+    };
+    let port = ReservedPort::reserve().unwrap();
+    let mut serve = command(&["serve", "--init"]);
+    serve.env("BATON__NODE__GRPC", port.address().to_string()).env("BATON__CLUSTER__SHARD_COUNT", "1");
+    serve.envs(["PEER", "HTTP"].map(|port| (format!("BATON__NODE__{port}"), "127.0.0.1:0")));
+    let _node = serve.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let endpoint = format!("https://{}", port.address());
+    let health = command(&["cluster", "health", "--wait=1m", "--endpoint", &endpoint]).output().await.unwrap();
+    assert!(health.status.success(), "{health:?}");
 }

@@ -25,7 +25,7 @@ pub struct CredentialArgs {
     /// File with the API key, or `-` for standard input; alternatively, set `BATON_KEY` to the key itself
     #[arg(long, value_name = "FILE", env = "BATON_KEY_FILE", hide_env_values = true, global = true)]
     #[arg(help_heading = "Global options")]
-    key_file: Option<PathBuf>,
+    pub(crate) key_file: Option<PathBuf>,
 }
 
 impl CredentialArgs {

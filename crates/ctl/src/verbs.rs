@@ -189,7 +189,15 @@ impl Verb {
             if let Self::Cluster(cluster::ClusterVerb::Health(verb)) = &self
                 && let Some(wait) = verb.wait()
             {
-                let config = credentials.client_config(endpoints, process_env)?;
+                // A key file may be standard input, which can be read only once.
+                let first = credentials.client_config(endpoints, process_env)?;
+                let config = || {
+                    if credentials.key_file.is_some() {
+                        Ok(first.clone())
+                    } else {
+                        credentials.client_config(endpoints, process_env)
+                    }
+                };
                 return cluster::health::wait_until_healthy(config, wait, process_env.now).await;
             }
             let connect =

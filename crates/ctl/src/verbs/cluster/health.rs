@@ -9,13 +9,16 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::wait::POLL_INTERVAL;
 use crate::display::format_time;
 use crate::verbs::duration::parse_duration;
 use crate::verbs::source;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
+
+/// How long a new node that listens may take to save its first context.
+const CONTEXT_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// How long the statistics may take. Health is reported without them after that.
 const STATS_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -42,23 +45,31 @@ impl ClusterHealthArgs {
 }
 
 /// Reports once the cluster is healthy, or returns the last report when the time is up. No node needs to be running
-/// yet.
+/// yet, and `find_config` may lack the context that the first start of that node saves.
 pub(crate) async fn wait_until_healthy(
-    config: ClientConfig,
+    find_config: impl Fn() -> Result<ClientConfig, CliError>,
     wait: Duration,
     now: Timestamp,
 ) -> Result<CommandOutput, CliError> {
     let advice = "check that a node is running at the endpoint";
     let mut last = Err(CliError::new(CliExit::Unavailable, format!("no node responded within {wait:?}"), advice));
+    let mut config = find_config()?;
+    let mut first_refusal = None;
     let waiting = async {
         loop {
             last = async { report(&ClusterConnection::with_config(config.clone()).await?, now).await }.await;
             match &last {
                 Ok(CommandOutput { exit: CliExit::Violations, .. })
                 | Err(CliError { exit: CliExit::Unavailable, .. }) => {}
+                Err(CliError { exit: CliExit::Refused, .. })
+                    if config.key.is_none()
+                        && first_refusal.get_or_insert_with(Instant::now).elapsed() < CONTEXT_WAIT_MAX => {}
                 _ => return,
             }
             sleep(POLL_INTERVAL).await;
+            if let Ok(newer) = find_config() {
+                config = newer;
+            }
         }
     };
     let _ = timeout(wait, waiting).await;
