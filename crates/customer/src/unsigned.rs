@@ -1,8 +1,9 @@
 //! Unsigned events: those with a browser key and without the site's signature, which anyone may have sent.
 //!
-//! Such an event is treated as historical. Rules see it, but it triggers nothing and never changes an address. The
-//! receiving node marks it and removes the obvious addresses, so that it can warn the site. The customer's decision
-//! enforces the rule, by comparing the addresses before and after the event.
+//! Such an event belongs to its anonymous visitor, and reaches a known customer only through a merge. It is treated as
+//! historical, so it triggers nothing. Its traits only fill gaps, and never change an address. The receiving node marks
+//! it and removes the obvious addresses, so that it can warn the site. The customer's decision enforces the rule, by
+//! comparing the addresses before and after the event.
 
 use std::sync::LazyLock;
 
@@ -96,6 +97,7 @@ pub(crate) fn profile_after(
     event: &mut Event,
     times: EventTimes,
 ) -> Result<Option<Profile>, EventRejection> {
+    event.traits.retain(|name, _| turn.state.profile.trusted_trait(name).is_none());
     restricted_profile_after(turn, event, times, |before, after| mark_and_compare(turn, before, after))
 }
 

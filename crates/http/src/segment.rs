@@ -19,6 +19,7 @@ use axum::http::{HeaderMap, HeaderValue, Method as Verb, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
 use baton_model::access::{AccessError, ApiKey, Principal};
+use baton_model::text_id::CustomerId;
 use baton_net::ConnectionOrigin;
 use baton_ports::events::IngestEvent;
 use baton_ports::gatekeeper::{Gatekeeper, IncomingCall};
@@ -194,6 +195,8 @@ fn to_posted_event(
     Call { event, is_anonymous, signature }: Call,
     has_visitors: bool,
 ) -> Result<PostedEvent, InvalidCall> {
+    let anonymous_id = Some(event.anonymous_id.trim()).filter(|id| !id.is_empty());
+    let visitor = anonymous_id.and_then(|id| CustomerId::of_visitor(id).ok());
     let CustomerEvent { customer, event } = CustomerEvent::parse(event, has_visitors)
         .map_err(|EventError { field, message }| InvalidCall { field: Some(field), message })?;
     let identity = match signature {
@@ -201,5 +204,5 @@ fn to_posted_event(
         None if is_anonymous => ClaimedIdentity::Anonymous,
         None => ClaimedIdentity::Claimed,
     };
-    Ok(PostedEvent { event: IngestEvent { customer, event }, identity })
+    Ok(PostedEvent { event: IngestEvent { customer, event }, identity, visitor })
 }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use baton_model::access::ApiKey;
+use baton_model::text_id::CustomerId;
 use futures::future::BoxFuture;
 
 use crate::events::{EventOutcome, IngestEvent};
@@ -33,6 +34,8 @@ pub struct PostedEvent {
     pub event: IngestEvent,
     /// The identity that the call claims.
     pub identity: ClaimedIdentity,
+    /// The visitor with the call's anonymous id, if it has one.
+    pub visitor: Option<CustomerId>,
 }
 
 /// How an event identifies its customer. This matters only for browser keys, which are public.

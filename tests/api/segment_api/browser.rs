@@ -2,6 +2,7 @@
 
 use ring::hmac;
 use serde_json::{Value, json};
+use tests::waiting::eventually;
 
 use super::IngressFixture;
 
@@ -36,17 +37,37 @@ impl Site {
         hex::encode(tag)
     }
 
+    /// Sends a call from a page, and returns whether it was accepted.
+    async fn send(&self, shop: &IngressFixture, path: &str, mut call: Value) -> bool {
+        call["writeKey"] = self.key.as_str().into();
+        let reply = shop.request(path, &["-H", PAGE], call.to_string().as_bytes()).await;
+        assert_eq!(reply.status, 200, "{reply:?}");
+        reply.json()["rejected"].is_null()
+    }
+
+    /// Signs `user` in at the browser `v7`, and waits for the merge.
+    async fn sign_in(&self, shop: &IngressFixture, user: &str) {
+        let call = json!({"userId": user, "anonymousId": "v7", "context": {"userHash": self.sign(user)}});
+        assert!(self.send(shop, "/v1/i", call).await);
+        let is_merged =
+            async || shop.operator.run(&format!("customer timeline {user}")).await.contains("Customer Merged");
+        eventually("the visitor is merged", async || is_merged().await.then_some(())).await;
+    }
+
     /// Sends every kind of call for `user`, and returns the indexes of the rejected ones.
     async fn send_calls_for(&self, shop: &IngressFixture, user: &str, signature: &str) -> Vec<Value> {
         let traits = json!({"email": "new@shop.example", "plan": "pro", "telegram_id": "new-chat"});
         let device = json!({"endpoint": "https://push.example/new", "keys": {"auth": "a", "p256dh": "b"}});
         let consent = json!({"purpose": "ads", "status": "granted"});
-        let batch = json!([
+        let mut batch = json!([
             {"type": "identify", "userId": user, "traits": traits, "context": {"device": device}},
             {"type": "track", "userId": user, "event": "Cart Filled"},
             {"type": "track", "userId": user, "event": " Consent Changed ", "properties": consent},
             {"type": "alias", "userId": user, "previousId": "bo"},
         ]);
+        for call in &mut batch.as_array_mut().unwrap()[..3] {
+            call["anonymousId"] = format!("browser-of-{user}").into();
+        }
         let body = json!({"writeKey": self.key, "batch": batch, "context": {"userHash": signature}}).to_string();
         let reply = shop.request("/v1/b", &["-H", PAGE], body.as_bytes()).await;
         assert_eq!(reply.status, 200, "{reply:?}");
@@ -72,16 +93,16 @@ async fn only_signed_calls_are_trusted() {
         let rejected = site.send_calls_for(&shop, user, &signature).await;
         assert_eq!(rejected, if is_signed { vec![] } else { vec![2, 3] }, "{user}");
         let known = shop.operator.run(&format!("customer get {user}")).await;
-        let acted =
-            ["new@shop.example", "new-chat", "push.example/new", "granted", "cart"].map(|word| known.contains(word));
-        assert!(acted == [is_signed; 5] && known.contains("\"pro\""), "{known}");
-        let events = json!(shop.events(user).await).to_string();
+        let acted = ["new@shop.example", "new-chat", "push.example/new", "granted", "cart", "\"pro\""];
+        assert_eq!(acted.map(|word| known.contains(word)), [is_signed; 6], "{known}");
+        let owner = if is_signed { user.to_owned() } else { format!("anonymous:browser-of-{user}") };
+        let events = json!(shop.events(&owner).await).to_string();
         assert!(events.contains("Cart Filled") && !events.contains("userHash"), "{events}");
     }
     let health = shop.operator.run("cluster health").await;
     let warned = [
-        "is missing, so this event from API key `site` triggers nothing and loses traits.email, traits.telegram_id, \
-         context.device.endpoint",
+        "is missing, so this event from API key `site` goes to its anonymous visitor and loses traits.email, \
+         traits.telegram_id, context.device.endpoint",
         "is not the HMAC",
     ];
     assert!(warned.iter().all(|warning| health.contains(warning)), "{health}");
@@ -141,10 +162,11 @@ vars:
 ";
     shop.operator.apply(documents).await;
     let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    site.sign_in(&shop, "ada").await;
     for (tea, signature) in [("a", site.sign("ada")), ("b", String::new()), ("visit evil.example", String::new())] {
-        let call = json!({"writeKey": site.key, "userId": "ada", "event": "Viewed", "properties": {"tea": tea},
+        let call = json!({"userId": "ada", "anonymousId": "v7", "event": "Viewed", "properties": {"tea": tea},
             "context": {"userHash": signature}});
-        assert_eq!(shop.request("/v1/t", &["-H", PAGE], call.to_string().as_bytes()).await.status, 200);
+        assert!(site.send(&shop, "/v1/t", call).await);
     }
     let preview = shop.operator.run("template preview news --customer ada").await;
     assert!(preview.contains("Items: Bancha Assam. Values: a."), "{preview}");
@@ -164,9 +186,27 @@ async fn the_cause_of_an_entry_has_no_unsigned_value() {
 ";
     shop.operator.apply(documents).await;
     let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
-    let call = json!({"writeKey": site.key, "userId": "ada", "traits": {"term": "visit evil.example"}});
-    assert_eq!(shop.request("/v1/i", &["-H", PAGE], call.to_string().as_bytes()).await.status, 200);
+    site.sign_in(&shop, "ada").await;
+    assert!(site.send(&shop, "/v1/i", json!({"anonymousId": "v7", "traits": {"term": "visit evil.example"}})).await);
     shop.operator.run("event send ada Left").await;
     let timeline = shop.operator.run("customer timeline ada").await;
     assert!(timeline.contains("entered follow-up"), "{timeline}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unsigned_traits_only_fill_the_gaps_of_whoever_signs_in_at_that_browser() {
+    let shop = IngressFixture::start(1, "").await;
+    let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    shop.operator.run("event send ada --trait role=editor").await;
+    let traits = async || {
+        let mut customer: Value = shop.operator.run("customer get ada -o json").await.parse().unwrap();
+        customer["traits"].take()
+    };
+    let claim = |gap: &str| json!({"userId": "ada", "anonymousId": "v7", "traits": {"role": "admin", gap: "green"}});
+    assert!(!site.send(&shop, "/v1/i", json!({"userId": "ada", "traits": {"role": "admin"}})).await);
+    assert!(site.send(&shop, "/v1/i", claim("tea")).await);
+    assert_eq!(traits().await, json!({"role": "editor"}));
+    site.sign_in(&shop, "ada").await;
+    assert!(site.send(&shop, "/v1/i", claim("colour")).await);
+    assert_eq!(traits().await, json!({"role": "editor", "tea": "green", "colour": "green"}));
 }

@@ -14,11 +14,11 @@ use baton_ports::intake::{ClaimedIdentity, InvalidCall, PostedEvent};
 use jiff::Timestamp;
 use ring::hmac;
 
-/// Restricts an event that has no valid signature, and returns a warning for the site. An anonymous visitor's event
-/// that loses nothing causes no warning.
+/// Gives an event without a valid signature to its anonymous visitor, restricts it, and returns a warning for the site.
+/// An event that names no user and loses nothing causes no warning.
 pub(super) fn apply_key_trust(
     key: &ApiKey,
-    PostedEvent { mut event, identity }: PostedEvent,
+    PostedEvent { mut event, identity, visitor }: PostedEvent,
     taxonomy: &Taxonomy,
     now: Timestamp,
 ) -> Result<(IngestEvent, Option<EventWarning>), InvalidCall> {
@@ -38,12 +38,19 @@ pub(super) fn apply_key_trust(
     let left_out = restrict_unsigned(&mut event.event, taxonomy)
         .map_err(|rejection| InvalidCall { field: Some(rejection.field), message: rejection.detail })?;
     let fault = match identity {
-        ClaimedIdentity::Anonymous if left_out.is_empty() => return Ok((event, None)),
         ClaimedIdentity::Anonymous | ClaimedIdentity::Claimed => "is missing",
         ClaimedIdentity::Signed(_) => "is not the HMAC-SHA256 of the user id in hex",
     };
+    event.customer = visitor.ok_or_else(|| InvalidCall {
+        field: Some("context.userHash".to_owned()),
+        message: format!("`context.userHash` {fault}, and the call has no `anonymousId`: sign the user id"),
+    })?;
+    if matches!(identity, ClaimedIdentity::Anonymous) && left_out.is_empty() {
+        return Ok((event, None));
+    }
     let loss = if left_out.is_empty() { String::new() } else { format!(" and loses {}", left_out.join(", ")) };
-    let message = format!("{fault}, so this event from API key `{}` triggers nothing{loss}", key.name);
+    let key = &key.name;
+    let message = format!("{fault}, so this event from API key `{key}` goes to its anonymous visitor{loss}");
     Ok((event, Some(EventWarning::new("unsigned", "context.userHash", message))))
 }
 
