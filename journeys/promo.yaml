@@ -12,7 +12,7 @@ purpose: personalised_marketing
 priority: 20
 entry:
   event: Product Viewed
-  where: {did: {event: Product Viewed, times: {at_least: 3}, within: 7d}}
+  where: {did: {event: Product Viewed, times: {at_least: 3}, within: 7d, unsigned: true}}
 audience: {not: {in_journey: cart-recovery}}
 reentry: {policy: after_exit, min_interval: 30d}
 exit:

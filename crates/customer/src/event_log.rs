@@ -311,7 +311,7 @@ impl EventLog {
             .iter()
             .filter(|(summary, _)| summary.is_visible_to_rules)
             .map(|(_, event)| event.read(|_| {}));
-        let mut events: Vec<_> = visible.filter(|event| !crate::unsigned::was_unsigned(event)).cloned().collect();
+        let mut events: Vec<_> = visible.filter(|event| !event.is_unsigned()).cloned().collect();
         events.sort_by_key(|event| event.occurred_at);
         events
     }

@@ -97,5 +97,4 @@ pub use state::waiting::WaitState;
 pub use state::{CustomerSections, StateRows, StoredCustomer, StoredSections};
 pub use timer_key::TimerKey;
 pub use unsigned::restrict_unsigned;
-pub use unsigned::was_unsigned;
 pub use warnings::warnings;

@@ -13,7 +13,6 @@ use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::EventOrigin;
 use baton_model::event::UNSIGNED_ID_PREFIX;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED};
-use baton_model::history::StoredEvent;
 use baton_model::inbox;
 use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
@@ -82,11 +81,6 @@ pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<S
 
 /// Whether [`restrict_unsigned`] has marked the event.
 pub(crate) fn is_unsigned(event: &Event) -> bool {
-    event.historical && event.origin() == EventOrigin::UnsignedBrowser
-}
-
-/// Whether a stored event was unsigned.
-pub fn was_unsigned(event: &StoredEvent) -> bool {
     event.historical && event.origin() == EventOrigin::UnsignedBrowser
 }
 

@@ -45,6 +45,8 @@ impl DataFormat {
     pub const ONE_COPY: Self = Self(11);
     /// Visitors and subscribers are merged, unless merging is paused.
     pub const MERGING: Self = Self(11);
+    /// A rule can ask for unsigned events.
+    pub const UNSIGNED_IN_RULES: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
 }

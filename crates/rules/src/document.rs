@@ -112,6 +112,11 @@ pub struct DidDocument {
     /// Only counts events from the first time on and before the second.
     #[serde(default)]
     pub between: Option<[DateOrInstant; 2]>,
+    /// If `true`, also counts unsigned browser events, which anyone can send. By default they count only for an
+    /// anonymous visitor.
+    #[serde(default)]
+    #[schemars(extend("default" = false))]
+    pub unsigned: Option<bool>,
     /// In a segment's rule, a name for the number of events. A journey that the segment starts reads it as
     /// `context.NAME`.
     #[serde(rename = "as", default)]
@@ -132,6 +137,11 @@ pub struct SequenceDocument {
     /// If `true`, no other event may have occurred between them.
     #[serde(default)]
     pub strict: bool,
+    /// If `true`, also counts unsigned browser events, which anyone can send. By default they count only for an
+    /// anonymous visitor.
+    #[serde(default)]
+    #[schemars(extend("default" = false))]
+    pub unsigned: Option<bool>,
 }
 
 /// One event of a sequence.
@@ -195,6 +205,11 @@ pub struct AggregateDocument {
     pub within: Option<CalendarSpan>,
     /// The bounds that the result must satisfy.
     pub is: AggregateBounds,
+    /// If `true`, also counts unsigned browser events, which anyone can send. By default they count only for an
+    /// anonymous visitor.
+    #[serde(default)]
+    #[schemars(extend("default" = false))]
+    pub unsigned: Option<bool>,
     /// In a segment's rule, a name for the result. A journey that the segment starts reads it as `context.NAME`.
     #[serde(rename = "as", default)]
     pub name: Option<String>,

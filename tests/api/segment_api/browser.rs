@@ -210,3 +210,39 @@ async fn unsigned_traits_only_fill_the_gaps_of_whoever_signs_in_at_that_browser(
     assert!(site.send(&shop, "/v1/i", claim("colour")).await);
     assert_eq!(traits().await, json!({"role": "editor", "tea": "green", "colour": "green"}));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_merge_unsigned_events_count_only_in_rules_that_ask_for_them() {
+    let shop = IngressFixture::start(1, "").await;
+    let rules = [
+        ("did", "event: Ordered, times: {at_least: 2}"),
+        ("aggregate", "event: Ordered, property: total, fn: sum, is: {gte: 1000}"),
+        ("sequence", "steps: [{event: Ordered}, {event: Ordered}]"),
+    ];
+    let segments = rules.map(|(kind, rule)| {
+        format!(
+            "{{kind: Segment, id: {kind}, rule: {{{kind}: {{{rule}}}}}}}\n---\n\
+             {{kind: Segment, id: any-{kind}, rule: {{{kind}: {{{rule}, unsigned: true}}}}}}"
+        )
+    });
+    let measure = "{kind: Measure, id: orders, event: Ordered}";
+    shop.operator.apply(&format!("{}\n---\n{measure}", segments.join("\n---\n"))).await;
+    let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    let order = json!({"anonymousId": "v7", "event": "Ordered", "properties": {"total": 500}});
+    let segments_of = async |id: &str| {
+        let customer: Value = shop.operator.run(&format!("customer get {id} -o json")).await.parse().unwrap();
+        let ids = customer["segments"].as_array().unwrap().iter().map(|it| it["segment"].as_str().unwrap());
+        ids.collect::<Vec<_>>().join(" ")
+    };
+    for _ in 0..2 {
+        assert!(site.send(&shop, "/v1/t", order.clone()).await);
+    }
+    assert_eq!(segments_of("anonymous:v7").await, "aggregate any-aggregate any-did any-sequence did sequence");
+    site.sign_in(&shop, "ada").await;
+    for _ in 0..2 {
+        assert_eq!(segments_of("ada").await, "any-aggregate any-did any-sequence");
+        assert!(site.send(&shop, "/v1/t", order.clone()).await);
+    }
+    let measured = shop.operator.run("measure orders -o json").await;
+    assert!(measured.contains("\"count\": 2"), "only the visitor's own two orders count: {measured}");
+}

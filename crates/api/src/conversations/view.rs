@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Customer, WaitState, was_unsigned};
+use baton_customer::{Customer, WaitState};
 use baton_model::conversation::{AgentAction, Conversation, channel_type_of};
 use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
@@ -29,7 +29,7 @@ impl ConversationView {
         let conversation = sections.enrolments.conversation.as_deref()?.clone();
         // Unsigned events are left out, because they can be forged.
         let is_part = |event: &&Arc<StoredEvent>| {
-            (channel_type_of(event).is_some() && !was_unsigned(event))
+            (channel_type_of(event).is_some() && !event.is_unsigned())
                 || AgentAction::from_event(&event.name, &event.context).is_some()
         };
         let mut events: Vec<_> = customer.history().all().filter(is_part).cloned().collect();

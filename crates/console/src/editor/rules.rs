@@ -126,7 +126,8 @@ fn inputs(form: &DocumentForm<'_>, here: &str, about: RuleSubject) -> Html {
                 (bound("is", "Result", &BOUNDS))
             }
             (form.duration(&at("within"), "In the last"))
-            (form.unshown_fields(&whole, "event times fn property is within where"))
+            (form.select(FieldCodec::Flag, &at("unsigned"), "Unsigned browser events", &[("", "Do not count"), ("true", "Count")]))
+            (form.unshown_fields(&whole, "event times fn property is within unsigned where"))
             (builder(form, &at("where"), RuleSubject::Event))
         },
         ("message", _) => {

@@ -27,7 +27,7 @@ use crate::phases::{entries, exits, fire_timers, goals, measures, pass};
 use crate::profile::{self, EventTimes};
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
-use crate::unsigned::{self, is_unsigned, was_unsigned};
+use crate::unsigned::{self, is_unsigned};
 use crate::{CommandResponse, EventArrival, EventRejection, HistoryInput, IngestVerdict, merge, provenance};
 pub(crate) use timing::{EventTiming, resolve_timing};
 
@@ -51,14 +51,14 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
     let stored = store(turn, event, timing);
     // An unverified message is marked as historical only so that no journey reacts to it.
     let is_backfill = is_marked_historical && baton_model::conversation::unverified_sender(&stored).is_none();
-    if !is_backfill && (!timing.historical || !was_unsigned(&stored)) {
+    if !is_backfill && (!timing.historical || !stored.is_unsigned()) {
         crate::conversation::receive(turn, &stored);
     }
     turn.changed_facts.events.push(stored.name.clone());
     if timing.historical {
         pass::react_to_historical(turn);
         measures::observe(turn, &stored);
-        if !was_unsigned(&stored) {
+        if !stored.is_unsigned() {
             goals::observe_historical(turn, &stored);
         }
         if timing.arrival == EventArrival::Late {

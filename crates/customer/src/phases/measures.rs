@@ -28,7 +28,7 @@ type StopwatchKey = (MeasureId, Option<CorrelationKey>);
 
 /// Counts an event in the measures that read it.
 pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
-    if turn.current.index.measures.is_empty() {
+    if turn.current.index.measures.is_empty() || !event.counts_for(turn.id) {
         return;
     }
     let current = Arc::clone(&turn.current);

@@ -185,6 +185,7 @@ fn history(event: &EventName, at_least: u32, within: i32) -> (Option<String>, Ru
         within: Some(days(within)),
         since: None,
         between: None,
+        unsigned: None,
         name: None,
     };
     (Some(format!("{event}{often} within {within}d")), RuleDocument::Did(did))

@@ -7,6 +7,7 @@ use super::{Event, IMPORTED};
 use crate::history::StoredEvent;
 use crate::identity::BROWSER_KEY;
 use crate::taxonomy::ChannelKind;
+use crate::text_id::CustomerId;
 
 pub use self::markers::confirmed_on;
 
@@ -122,5 +123,16 @@ impl StoredEvent {
     /// Returns where the event came from.
     pub fn origin(&self) -> EventOrigin {
         self.origin.unwrap_or_else(|| markers::of_stored_event(self))
+    }
+
+    /// Returns whether it came with a browser key and without the site's signature, so that anyone may have sent it.
+    pub fn is_unsigned(&self) -> bool {
+        self.historical && self.origin() == EventOrigin::UnsignedBrowser
+    }
+
+    /// Returns whether rules and measures count it for this customer without being asked to. An unsigned event speaks
+    /// only for its visitor.
+    pub fn counts_for(&self, customer: &CustomerId) -> bool {
+        !self.is_unsigned() || customer.is_visitor()
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::document_kind::DocumentKind;
+use baton_model::format::DataFormat;
 use baton_model::text_id::{EventName, SegmentId};
 
 use super::aggregate::AggregateCondition;
@@ -186,13 +187,13 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         // The newest n matches decide whether there are at least n, unless the filter's result can change over time.
         let needs_all = *times.end() != usize::MAX || filter_moves || did.name.is_some();
         let newest = if needs_all { usize::MAX } else { *times.start() };
-        let selection = self.selection(Some(&did.event), filter, Vec::new(), window?, newest);
+        let selection = self.selection(Some(&did.event), filter, Vec::new(), window?, newest, did.unsigned);
         self.check_name(did.name.as_deref())?;
         Some(DidCondition { selection, times, name: did.name.as_deref().map(Box::from) })
     }
 
     fn sequence(&mut self, sequence: &SequenceDocument) -> Option<SequenceCondition> {
-        let SequenceDocument { steps, within, strict } = sequence;
+        let SequenceDocument { steps, within, strict, unsigned } = sequence;
         if !(STEPS_MIN..=STEPS_MAX).contains(&steps.len()) {
             return self.error(format!(
                 "a sequence must have {STEPS_MIN} to {STEPS_MAX} `steps`, found {}: use `did` for a single event",
@@ -211,10 +212,11 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         let filters: Vec<_> = steps.iter().enumerate().map(filter).collect();
         let window = window?;
         let filters = filters.into_iter().collect::<Option<Vec<_>>>()?;
-        let everything = strict.then(|| self.selection(None, None, Vec::new(), window.clone(), usize::MAX));
+        let everything = strict.then(|| self.selection(None, None, Vec::new(), window.clone(), usize::MAX, *unsigned));
         let steps = steps.iter().zip(filters);
-        let steps = steps
-            .map(|(step, filter)| self.selection(Some(&step.event), filter, Vec::new(), window.clone(), usize::MAX));
+        let steps = steps.map(|(step, filter)| {
+            self.selection(Some(&step.event), filter, Vec::new(), window.clone(), usize::MAX, *unsigned)
+        });
         Some(SequenceCondition { steps: steps.collect(), window, all_events: everything })
     }
 
@@ -256,7 +258,8 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         if let Some(name) = property.first() {
             self.errors.add_reference_at("property", ReferenceTarget::Property(name.clone()));
         }
-        let selection = self.selection(Some(&aggregate.event), filter?, property, window?, usize::MAX);
+        let selection =
+            self.selection(Some(&aggregate.event), filter?, property, window?, usize::MAX, aggregate.unsigned);
         let AggregateDocument { function, name, .. } = aggregate;
         // These return an event's own text, which may be from an unsigned browser event.
         if name.is_some() && matches!(function, AggregateFunction::First | AggregateFunction::Last) {
@@ -385,12 +388,16 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         property: Vec<String>,
         window: EventWindow,
         newest: usize,
+        unsigned: Option<bool>,
     ) -> EventSelection {
+        if unsigned.is_some() {
+            self.errors.add_reference_at("unsigned", ReferenceTarget::Format(DataFormat::UNSIGNED_IN_RULES));
+        }
         self.reads.events.extend(event.cloned());
         self.reads.all_events |= event.is_none();
         self.reads.zone |= window.reads_zone();
         EventSelection {
-            selector: Arc::new(EventSelector::new(event.cloned(), filter, property)),
+            selector: Arc::new(EventSelector::new(event.cloned(), filter, property, unsigned == Some(true))),
             window,
             newest_max: newest,
         }

@@ -165,8 +165,10 @@ impl<'f> RuleEvaluator<'_, 'f> {
         'f: 'e,
     {
         let history = self.facts.history.events();
+        let customer = self.facts.customer;
         let Some(name) = &selector.event else {
             let events = history.within(reach.after, reach.until).take_while(|_| self.budget.charge(1));
+            let events = events.filter(|event| selector.sees(event, customer));
             (found.events, found.times) = events.map(|event| (SelectedEvent::Event(event), event.occurred_at)).unzip();
             return;
         };
@@ -175,7 +177,9 @@ impl<'f> RuleEvaluator<'_, 'f> {
             if past == reach.newest || !self.budget.charge(1) {
                 break;
             }
-            if selector.filter.as_ref().is_none_or(|filter| self.passes(filter, event, found)) {
+            if selector.sees(event, customer)
+                && selector.filter.as_ref().is_none_or(|filter| self.passes(filter, event, found))
+            {
                 past += usize::from(event.occurred_at <= reach.at);
                 found.events.push(SelectedEvent::Event(event));
                 found.times.push(event.occurred_at);
@@ -210,7 +214,8 @@ impl<'f> RuleEvaluator<'_, 'f> {
             let newest = refused.or_else(|| track.within(after, until).next().map(|(_, known)| known));
             newest.and_then(|known| Some((as_event(selector, known, &mut event)?, SelectedEvent::Match(known, true))))
         } else {
-            let newest = self.facts.history.events().named_within(name, after, until).next_back();
+            let named = self.facts.history.events().named_within(name, after, until);
+            let newest = named.rev().find(|event| selector.sees(event, self.facts.customer));
             newest.map(|event| (&**event, SelectedEvent::Event(event)))
         };
         let Some((newest, occurrence)) = newest else { return };

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use baton_model::history::StoredEvent;
-use baton_model::text_id::{EventName, JourneyId};
+use baton_model::text_id::{CustomerId, EventName, JourneyId};
 use baton_model::value::EncodedFields;
 
 use super::Rule;
@@ -16,7 +16,7 @@ use super::track::EventFields;
 use crate::reads::RuleReads;
 
 /// Part of every key. Change it when a release changes what a filter means, so that stored tracks are built again.
-const KEY_VERSION: u32 = 1;
+const KEY_VERSION: u32 = 2;
 
 /// Which events are selected, and what is kept of each.
 #[derive(Debug, Clone, PartialEq)]
@@ -31,6 +31,8 @@ pub(super) struct EventSelector {
     pub(super) is_dynamic: bool,
     /// The path of the property that is aggregated; empty if there is none.
     pub(super) property: Vec<String>,
+    /// Unsigned events are selected for a known customer too.
+    has_unsigned: bool,
     /// The top-level names that the filter reads of the properties and of the context. `None` stands for all.
     fields: [BTreeSet<Option<String>>; 2],
 }
@@ -41,6 +43,7 @@ impl EventSelector {
         event: Option<EventName>,
         filter: Option<(RuleCondition, RuleReads)>,
         property: Vec<String>,
+        has_unsigned: bool,
     ) -> Self {
         let is_dynamic = filter.as_ref().is_some_and(|(_, reads)| *reads != RuleReads::default());
         let filter = filter.map(|(filter, _)| filter);
@@ -56,7 +59,7 @@ impl EventSelector {
                 }
             });
         }
-        let mut text = format!("{KEY_VERSION} {is_dynamic} ");
+        let mut text = format!("{KEY_VERSION} {is_dynamic} {has_unsigned} ");
         append_key_part(&mut text, event.as_ref().map_or("", EventName::as_str));
         append_key_part(&mut text, &property.join("."));
         if is_dynamic {
@@ -71,7 +74,20 @@ impl EventSelector {
         } else {
             text.push_str(&source);
         }
-        Self { key: xxhash_rust::xxh3::xxh3_64(text.as_bytes()), event, filter, is_dynamic, property, fields }
+        Self {
+            key: xxhash_rust::xxh3::xxh3_64(text.as_bytes()),
+            event,
+            filter,
+            is_dynamic,
+            property,
+            has_unsigned,
+            fields,
+        }
+    }
+
+    /// Whether an event of the right name exists for this selector, whatever the filter says.
+    pub(super) fn sees(&self, event: &StoredEvent, customer: &CustomerId) -> bool {
+        self.has_unsigned || event.counts_for(customer)
     }
 
     /// The fields of an event that the filter reads.
@@ -100,7 +116,7 @@ pub struct EventSelectors {
     /// The distinct selections of each track.
     pub(super) by_key: BTreeMap<u64, Vec<EventSelection>>,
     by_event: BTreeMap<EventName, Vec<Arc<EventSelector>>>,
-    all_events: Option<Arc<EventSelector>>,
+    all_events: Vec<Arc<EventSelector>>,
     /// The keys that each journey reads.
     by_journey: BTreeMap<JourneyId, BTreeSet<u64>>,
 }
@@ -141,7 +157,7 @@ impl EventSelectors {
         match &selector.event {
             _ if !known.is_empty() => {}
             Some(event) => self.by_event.entry(event.clone()).or_default().push(Arc::clone(selector)),
-            None => self.all_events = Some(Arc::clone(selector)),
+            None => self.all_events.push(Arc::clone(selector)),
         }
         if !known.iter().any(|known| known.window == selection.window && known.newest_max == selection.newest_max) {
             known.push(selection.clone());

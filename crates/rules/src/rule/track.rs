@@ -194,6 +194,9 @@ impl EventTrack {
         facts: &CustomerFacts<'_>,
         budget: &mut EvaluationBudget,
     ) -> bool {
+        if !selector.sees(event, facts.customer) {
+            return false;
+        }
         let scope = RuleScope { event: Some(event), context: None, vars: None, at: event.received_at };
         let filter = selector.filter.as_ref().filter(|_| !selector.is_dynamic);
         let mut evaluation = RuleEvaluator { facts, scope: &scope, budget, awaited: false };

@@ -11,7 +11,6 @@ use baton_model::value::{Fields, Value};
 use baton_rules::EvaluationBudget;
 
 use crate::turn::Turn;
-use crate::unsigned::was_unsigned;
 
 /// Sets each variable with `recent`, and each recommendation that the step has left empty, unless they are given.
 pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template: &Template, vars: &mut Fields) {
@@ -37,7 +36,7 @@ pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template
 fn select(turn: &Turn<'_>, recent: &RecentItems) -> Vec<String> {
     let mut budget = EvaluationBudget::default();
     recent.select(turn.log.newest_first(), turn.at, |event: &StoredEvent| {
-        let may_be_shown = recent.catalog.is_some() || !(was_unsigned(event) || is_from_visitor(&event.context));
+        let may_be_shown = recent.catalog.is_some() || !(event.is_unsigned() || is_from_visitor(&event.context));
         may_be_shown && recent.filter.as_ref().is_none_or(|filter| turn.matches(filter, event, &mut budget))
     })
 }
