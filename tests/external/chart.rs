@@ -1,8 +1,10 @@
 //! The Helm chart, rendered with the values of `docs/operations/kubernetes.md`.
 
+mod image;
 mod pods;
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -16,6 +18,7 @@ use tests::waiting::eventually;
 use tokio::process::Child;
 use tokio::time::sleep;
 
+use self::image::ContainerImage;
 use self::pods::{HelmRelease, NAMESPACE, address, items, text};
 use crate::shell::{require, run, try_run};
 use crate::{Skipped, libraries};
@@ -144,6 +147,19 @@ pub(crate) async fn it_runs_a_secured_cluster() -> Result<String, Skipped> {
     Ok("it kept its data after a volume was replaced".to_owned())
 }
 
+pub(crate) async fn it_runs_in_the_image() -> Result<String, Skipped> {
+    let directory = tempfile::tempdir().unwrap();
+    let mut release = render(directory.path()).await?;
+    release.image = Some(ContainerImage::build(directory.path()).await?);
+    let _pods = [0, 1, 2].map(|ordinal| start(&release, ordinal));
+    until_healthy(&release).await;
+    keys_work(&release).await;
+    assert!(release.command(backup(&release), 3).status().await.unwrap().success());
+    socket(&release).run(&format!("backup verify {}/backups", release.root(3).display())).await;
+    assert_eq!(fs::metadata(release.root(0).join("var/lib/baton/node.json")).unwrap().uid(), 10_001);
+    Ok("three pods and a backup job ran as user 10001 on a read-only root".to_owned())
+}
+
 /// Renders a copy of the chart that looks up Kubernetes objects in the value `global`.
 async fn upgrades_need_ready_pods(directory: &Path) {
     let copy = r#"cp -r "$SOURCES/cluster/helm/baton" copy
@@ -212,7 +228,7 @@ async fn render(directory: &Path) -> Result<HelmRelease, Skipped> {
     let [password, new, old] = ["password", NEW, OLD].map(|secret| BASE64_STANDARD.encode(secret));
     objects.push(json!({"kind": "Secret", "metadata": {"name": "providers"}, "data": {"relay-password": password}}));
     objects.push(json!({"kind": "Secret", "metadata": {"name": "rotating"}, "data": {"key": new, "previous": old}}));
-    Ok(HelmRelease { directory: directory.to_owned(), objects })
+    Ok(HelmRelease { directory: directory.to_owned(), objects, image: None })
 }
 
 fn node(release: &HelmRelease) -> &Value {

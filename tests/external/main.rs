@@ -142,6 +142,7 @@ const CASES: &[Case] = &[
     }),
     ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
     ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
+    ("the_chart_runs_in_the_image", || Box::pin(chart::it_runs_in_the_image())),
     ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),
     ("a_trace_leads_from_the_call_to_the_provider", || Box::pin(traces::from_the_call_to_the_provider())),
     ("a_skipped_test_fails_in_ci", || Box::pin(skipping::it_fails_in_ci())),

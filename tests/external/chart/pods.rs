@@ -1,7 +1,8 @@
 //! Runs the pods of rendered manifests as local processes, with their arguments, environment and volumes.
 //!
 //! Each pod gets a loopback address in place of `0.0.0.0`, and a directory in front of its mount paths. In a private
-//! mount namespace, its `/etc/hosts` has the names that Kubernetes' DNS would serve.
+//! mount namespace, its `/etc/hosts` has the names that Kubernetes' DNS would serve. With an image, the pod runs in
+//! that instead, and its mount paths are the real ones.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,12 +14,15 @@ use serde_json::Value;
 use tests::binary::baton;
 use tokio::process::Command;
 
+use super::image::ContainerImage;
+
 pub(super) const NAMESPACE: &str = "messaging";
 
 /// The rendered Kubernetes objects of the chart, and the directory for their pods.
 pub(super) struct HelmRelease {
     pub(super) directory: PathBuf,
     pub(super) objects: Vec<Value>,
+    pub(super) image: Option<ContainerImage>,
 }
 
 /// The pods use the chart's fixed ports, so the process id keeps their addresses apart from those of another run.
@@ -74,13 +78,26 @@ impl HelmRelease {
         }
         fs::write(root.join("hosts"), self.hosts()).unwrap();
         let local = |value: &str| match value.strip_prefix('/') {
-            Some(path) => root.join(path).display().to_string(),
-            None => value.replace("0.0.0.0", &address(ordinal).to_string()),
+            Some(path) if self.image.is_none() => root.join(path).display().to_string(),
+            _ => value.replace("0.0.0.0", &address(ordinal).to_string()),
         };
-        let mut command = Command::new("unshare");
-        command.args(["--map-root-user", "--mount", "sh", "-ec", r#"mount --bind hosts /etc/hosts; exec "$0" "$@""#]);
-        command.arg(baton()).args(items(&container["args"]).map(|argument| local(text(argument))));
-        command.env_clear().env("PATH", "/usr/bin:/bin").current_dir(&root).kill_on_drop(true);
+        let mut command = if let Some(image) = &self.image {
+            let mounts = items(&container["volumeMounts"]).map(|it| (text(&it["mountPath"]), it["readOnly"] == true));
+            image.command(&root, &mounts.collect::<Vec<_>>())
+        } else {
+            let mut command = Command::new("unshare");
+            command.args([
+                "--map-root-user",
+                "--mount",
+                "sh",
+                "-ec",
+                r#"mount --bind hosts /etc/hosts; exec "$0" "$@""#,
+            ]);
+            command.arg(baton());
+            command
+        };
+        command.args(items(&container["args"]).map(|argument| local(text(argument))));
+        command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/bin").current_dir(&root).kill_on_drop(true);
         command.envs(self.environment(container, ordinal).into_iter().map(|(name, value)| (name, local(&value))));
         command
     }
