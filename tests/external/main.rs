@@ -12,6 +12,7 @@ mod embeddings;
 mod leader_disk_low;
 mod libraries;
 mod mail_server;
+mod nginx;
 mod observability;
 mod packages;
 mod page_cache;
@@ -143,6 +144,7 @@ const CASES: &[Case] = &[
     ("the_chart_is_valid", || Box::pin(chart::it_is_valid())),
     ("the_chart_runs_a_secured_cluster", || Box::pin(chart::it_runs_a_secured_cluster())),
     ("the_chart_runs_in_the_image", || Box::pin(chart::it_runs_in_the_image())),
+    ("nginx_passes_batches_and_logins", || Box::pin(nginx::it_passes_batches_and_logins())),
     ("the_packages_run_the_demo", || Box::pin(packages::they_run_the_demo())),
     ("a_trace_leads_from_the_call_to_the_provider", || Box::pin(traces::from_the_call_to_the_provider())),
     ("a_skipped_test_fails_in_ci", || Box::pin(skipping::it_fails_in_ci())),
