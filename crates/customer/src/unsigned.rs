@@ -91,7 +91,7 @@ pub(crate) fn profile_after(
     event: &mut Event,
     times: EventTimes,
 ) -> Result<Option<Profile>, EventRejection> {
-    event.traits.retain(|name, _| turn.state.profile.trusted_trait(name).is_none());
+    event.traits.retain(|name, value| *value != Value::Null && turn.state.profile.is_gap(name));
     restricted_profile_after(turn, event, times, |before, after| mark_and_compare(turn, before, after))
 }
 

@@ -197,18 +197,23 @@ async fn the_cause_of_an_entry_has_no_unsigned_value() {
 async fn unsigned_traits_only_fill_the_gaps_of_whoever_signs_in_at_that_browser() {
     let shop = IngressFixture::start(1, "").await;
     let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
-    shop.operator.run("event send ada --trait role=editor").await;
+    shop.operator.run("event send ada --trait role=editor --trait banned=yes --trait coupon=null").await;
     let traits = async || {
         let mut customer: Value = shop.operator.run("customer get ada -o json").await.parse().unwrap();
         customer["traits"].take()
     };
-    let claim = |gap: &str| json!({"userId": "ada", "anonymousId": "v7", "traits": {"role": "admin", gap: "green"}});
+    let claim = |gap: &str| json!({"userId": "ada", "anonymousId": "v7", "traits": {"role": "admin", "banned": null, "coupon": "free", "plan": null, gap: "green"}});
     assert!(!site.send(&shop, "/v1/i", json!({"userId": "ada", "traits": {"role": "admin"}})).await);
     assert!(site.send(&shop, "/v1/i", claim("tea")).await);
-    assert_eq!(traits().await, json!({"role": "editor"}));
+    assert_eq!(traits().await, json!({"role": "editor", "banned": "yes"}));
     site.sign_in(&shop, "ada").await;
     assert!(site.send(&shop, "/v1/i", claim("colour")).await);
-    assert_eq!(traits().await, json!({"role": "editor", "tea": "green", "colour": "green"}));
+    let earlier = tests::waiting::now() - jiff::SignedDuration::from_hours(1);
+    shop.operator.run(&format!("event send ada --trait tea=black --trait plan=free --timestamp {earlier}")).await;
+    assert_eq!(
+        traits().await,
+        json!({"role": "editor", "banned": "yes", "plan": "free", "tea": "black", "colour": "green"})
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -146,7 +146,8 @@ fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
     let mut dropped = 0;
     let our_times = ours.trait_times.others.decode();
     let their_times = theirs.trait_times.others.decode();
-    let removed = their_times.keys().filter(|name| !theirs.traits.contains_key(*name));
+    // A removal leaves no mark, so that of a visitor may have been unsigned.
+    let removed = their_times.keys().filter(|name| !is_visitor && !theirs.traits.contains_key(*name));
     for name in theirs.traits.keys().chain(removed) {
         let value = theirs.traits.get(name);
         let is_unsigned = theirs.unsigned.traits.contains(name);
@@ -155,8 +156,10 @@ fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
             our_times.get(name).copied().or(ours.trait_times.most.filter(|_| ours.traits.contains_key(name)));
         let keeps_address = ours.has_national_phone() && is_country(name);
         let is_protected = if is_visitor { is_guarded } else { is_address };
-        let keeps_trait = ours.trusted_trait(name).is_some() && (is_unsigned || is_protected(name, taxonomy));
-        if keeps_address || keeps_trait || our_time >= Some(at) {
+        let keeps_trait =
+            (is_unsigned && !ours.is_gap(name)) || (ours.trusted_trait(name).is_some() && is_protected(name, taxonomy));
+        let replaces_unsigned = ours.unsigned.traits.contains(name) && !is_unsigned;
+        if keeps_address || keeps_trait || (our_time >= Some(at) && !replaces_unsigned) {
             continue;
         }
         let stated = Fields::from_iter([(name.clone(), value.cloned().unwrap_or(Value::Null))]);

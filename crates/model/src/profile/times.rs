@@ -125,14 +125,14 @@ impl TraitTimes {
 
 impl Profile {
     /// Applies trait updates that were made at `at`. Null removes a trait. Traits with a newer timestamp are not
-    /// changed.
+    /// changed, unless they are unsigned and so only fill a gap.
     pub fn update_traits<'a>(&mut self, updates: impl IntoIterator<Item = (&'a String, &'a Value)>, at: Timestamp) {
         let TraitTimes { most, others } = &self.trait_times;
         let most = *most;
         let mut others = others.decode();
         for (name, value) in updates {
             let known = others.get(name).copied().or(most.filter(|_| self.traits.contains_key(name)));
-            if known.is_some_and(|known| at < known) {
+            if known.is_some_and(|known| at < known) && !self.unsigned.traits.contains(name) {
                 continue;
             }
             match value {

@@ -30,6 +30,11 @@ impl Profile {
         self.traits.get(name).filter(|_| !self.unsigned.traits.contains(name))
     }
 
+    /// Returns whether an unsigned value may fill a trait, because no trusted sender has set or removed it.
+    pub fn is_gap(&self, name: &str) -> bool {
+        self.unsigned.traits.contains(name) || (!self.traits.contains_key(name) && self.trait_time(name).is_none())
+    }
+
     /// Returns a copy without the values that unsigned events set.
     #[must_use]
     pub fn trusted(&self) -> Self {
