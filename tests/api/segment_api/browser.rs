@@ -198,6 +198,9 @@ async fn unsigned_traits_only_fill_the_gaps_of_whoever_signs_in_at_that_browser(
     let shop = IngressFixture::start(1, "").await;
     let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
     shop.operator.run("event send ada --trait role=editor --trait banned=yes --trait coupon=null").await;
+    let documents = "{kind: Segment, id: admins, rule: customer.traits.role == 'admin'}\n---\n\
+        {kind: Journey, id: demoted, category: service, entry: {segment: {exits: admins}}, steps: [{id: end, exit: completed}]}";
+    shop.operator.apply(documents).await;
     let traits = async || {
         let mut customer: Value = shop.operator.run("customer get ada -o json").await.parse().unwrap();
         customer["traits"].take()
@@ -208,6 +211,7 @@ async fn unsigned_traits_only_fill_the_gaps_of_whoever_signs_in_at_that_browser(
     assert_eq!(traits().await, json!({"role": "editor", "banned": "yes"}));
     site.sign_in(&shop, "ada").await;
     assert!(site.send(&shop, "/v1/i", claim("colour")).await);
+    assert!(!shop.operator.run("customer timeline ada").await.contains("demoted"));
     let earlier = tests::waiting::now() - jiff::SignedDuration::from_hours(1);
     shop.operator.run(&format!("event send ada --trait tea=black --trait plan=free --timestamp {earlier}")).await;
     assert_eq!(
@@ -230,8 +234,9 @@ async fn after_a_merge_unsigned_events_count_only_in_rules_that_ask_for_them() {
              {{kind: Segment, id: any-{kind}, rule: {{{kind}: {{{rule}, unsigned: true}}}}}}"
         )
     });
-    let measure = "{kind: Measure, id: orders, event: Ordered}";
-    shop.operator.apply(&format!("{}\n---\n{measure}", segments.join("\n---\n"))).await;
+    let others = "{kind: Measure, id: orders, event: Ordered}\n---\n\
+        {kind: Journey, id: winback, category: service, entry: {segment: {exits: did}}, steps: [{id: end, exit: completed}]}";
+    shop.operator.apply(&format!("{}\n---\n{others}", segments.join("\n---\n"))).await;
     let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
     let order = json!({"anonymousId": "v7", "event": "Ordered", "properties": {"total": 500}});
     let segments_of = async |id: &str| {
@@ -248,6 +253,7 @@ async fn after_a_merge_unsigned_events_count_only_in_rules_that_ask_for_them() {
         assert_eq!(segments_of("ada").await, "any-aggregate any-did any-sequence");
         assert!(site.send(&shop, "/v1/t", order.clone()).await);
     }
+    assert!(!shop.operator.run("customer timeline ada").await.contains("winback"));
     let measured = shop.operator.run("measure orders -o json").await;
     assert!(measured.contains("\"count\": 2"), "only the visitor's own two orders count: {measured}");
 }

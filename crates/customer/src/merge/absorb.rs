@@ -4,16 +4,17 @@
 use std::sync::Arc;
 
 use baton_model::decision::DecisionCause;
-use baton_model::history::StoredEvent;
+use baton_model::history::{HistorySource, StoredEvent};
 use baton_model::identity::{merged_from, with_merged_from};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, SendState};
-use baton_model::text_id::CustomerId;
+use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
 use super::{MergeBatch, MergeStep, claim, enrolments, profile, seal};
 use crate::commands::ingest;
+use crate::phases::pass::InternalInput;
 use crate::phases::{fire_timers, migration, pass, segments, withdrawal};
 use crate::profile::addresses::address_hash;
 use crate::steps::emit;
@@ -93,12 +94,14 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     if let Some(theirs) = state.enrolments.conversation.clone() {
         crate::conversation::absorb(turn, *theirs);
     }
-    inherit_segments(turn, state);
+    let inherited = inherit_segments(turn, state);
     let queued_before = turn.internal_inputs.len();
     segments::update(turn);
     // Only a merge that a current event began lets the segment changes trigger journeys.
     if !is_live {
         turn.internal_inputs.truncate(queued_before);
+    } else if secondary.is_visitor() {
+        ignore_unsigned_memberships(turn, &inherited, !state.profile.unsigned.is_empty());
     }
     let our_orders = turn.state.enrolments.analytics.orders.clone();
     enrolments::absorb(turn, &secondary, state);
@@ -137,7 +140,9 @@ fn absorb_sends(turn: &mut Turn<'_>, state: &MergeHandover) {
 }
 
 /// Copies the secondary's memberships. The person has already entered these segments, so no journey is triggered.
-fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) {
+/// Returns those that the primary lacked.
+fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) -> Vec<SegmentId> {
+    let mut inherited = Vec::new();
     for (segment, since) in &state.segments {
         if turn.current.segments.iter().all(|known| known.id != *segment) {
             continue;
@@ -149,6 +154,25 @@ fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) {
         if is_new {
             Arc::make_mut(&mut turn.state.segments).members.insert(segment.clone(), *since);
             turn.output.memberships.push(change);
+            inherited.push(segment.clone());
+        }
+    }
+    inherited
+}
+
+/// A visitor's membership ends with the merge if it rested on unsigned data. The customer never had it, so leaving it
+/// triggers no journey.
+fn ignore_unsigned_memberships(turn: &mut Turn<'_>, inherited: &[SegmentId], had_unsigned_traits: bool) {
+    let current = Arc::clone(&turn.current);
+    let has_ended = |id: &SegmentId| inherited.contains(id) && !turn.state.segments.members.contains_key(id);
+    for segment in current.segments.iter().filter(|segment| has_ended(&segment.id)) {
+        let reads = segment.rule.reads();
+        let reads_anything = reads.all_events || !reads.segments.is_empty();
+        let is_read =
+            |event: &Arc<StoredEvent>| event.is_unsigned() && (reads_anything || reads.events.contains(&event.name));
+        if (had_unsigned_traits && reads.traits) || turn.log.events().all().any(is_read) {
+            turn.internal_inputs
+                .retain(|input| !matches!(input, InternalInput::Segment(change) if change.segment == segment.id));
         }
     }
 }
