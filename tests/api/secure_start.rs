@@ -64,13 +64,17 @@ async fn the_first_start_saves_an_admin_context_and_logs_no_secret() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_link_works_once_and_with_the_roles_of_its_key() {
     let (_cluster, admin) = start_secured("").await;
-    let link = admin.with_key("create analyst --role read").await.run("console").await;
+    let analyst = admin.with_key("create analyst --role read").await;
+    let (link, other) = tokio::join!(analyst.run("console"), analyst.run("console"));
+    assert_ne!(link, other);
     let (console, sealed) = link.split_once("/login?link=").unwrap();
     for _ in 0..2 {
         assert_eq!(curl(&[&link], b"").await.status, 200, "a preview does not use the link up");
     }
     let log_in = async || curl(&[&format!("{console}/login"), "--data", &format!("link={sealed}")], b"").await;
-    let first = log_in().await;
+    let mut replies = futures::future::join_all((0..6).map(|_| log_in())).await;
+    replies.retain(|reply| reply.header("set-cookie").is_some());
+    let [first] = &replies[..] else { panic!("{replies:?}") };
     let cookie = first.header("set-cookie").unwrap().split(';').next().unwrap();
     let page = curl(&[&format!("{console}/customers"), "--cookie", cookie], b"").await;
     assert!(page.status == 200 && page.body.contains("analyst"), "{page:?}");

@@ -64,8 +64,8 @@ pub trait ConsoleBackend: Send + Sync {
     /// Whether the user has logged out of a session.
     fn has_ended(&self, session: ConsoleSession) -> bool;
 
-    /// Ends a session on every node.
-    fn end_session(&self, session: ConsoleSession) -> BoxFuture<'_, Result<(), ClusterError>>;
+    /// Ends a session on every node. With `only_once`, fails if it has already ended.
+    fn end_session(&self, session: ConsoleSession, only_once: bool) -> BoxFuture<'_, Result<(), ClusterError>>;
 
     /// The identity provider, if one is configured.
     fn single_sign_on(&self) -> Option<&SingleSignOn>;

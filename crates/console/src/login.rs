@@ -24,7 +24,7 @@ pub(crate) const NAME_CHARS_MAX: usize = 40;
 
 pub(crate) async fn log_in(caller: &HttpCaller, form: &PageUrl, back: &PageUrl) -> Response {
     let link = caller.open_login_link(form.get("link"));
-    let (key, name) = match link.as_ref().and_then(|(_, contents)| contents.split_once(' ')) {
+    let (key, name) = match link.as_ref().and_then(|(_, contents)| contents.lines().next()?.split_once(' ')) {
         Some(of_link) => of_link,
         None if form.get("link").is_empty() => (form.get("key").trim(), form.get("name")),
         None => return spent_link_page(caller),
@@ -38,8 +38,11 @@ pub(crate) async fn log_in(caller: &HttpCaller, form: &PageUrl, back: &PageUrl) 
         return login_page(caller, &refusal, back).await;
     }
     if let Some((link, _)) = &link
-        && let Err(error) = caller.node.end_session(*link).await
+        && let Err(error) = caller.node.end_session(*link, true).await
     {
+        if caller.open_login_link(form.get("link")).is_none() {
+            return spent_link_page(caller);
+        }
         let problem = ConsoleError::new(StatusCode::SERVICE_UNAVAILABLE, &error.to_string());
         return frame::standalone_page(problem.status(), "Log in", &problem.alert());
     }
@@ -72,7 +75,7 @@ fn spent_link_page(caller: &HttpCaller) -> Response {
 
 pub(crate) async fn log_out(caller: &HttpCaller) -> Response {
     if let Some(session) = caller.session()
-        && let Err(error) = caller.node.end_session(session).await
+        && let Err(error) = caller.node.end_session(session, false).await
     {
         let reason = format!("this browser is logged out, but a copy of its session would still work: {error}");
         let problem = ConsoleError::new(StatusCode::SERVICE_UNAVAILABLE, &reason);

@@ -45,8 +45,8 @@ impl ConsoleBackend for ConsoleNode {
         self.system.topology().ended_sessions.contains(session.id, session.expires_at)
     }
 
-    fn end_session(&self, session: ConsoleSession) -> BoxFuture<'_, Result<(), ClusterError>> {
-        Box::pin(self.system.end_session(session.id, session.expires_at))
+    fn end_session(&self, session: ConsoleSession, only_once: bool) -> BoxFuture<'_, Result<(), ClusterError>> {
+        Box::pin(self.system.end_session(session.id, session.expires_at, only_once))
     }
 
     fn single_sign_on(&self) -> Option<&SingleSignOn> {

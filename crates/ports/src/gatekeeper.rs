@@ -11,7 +11,8 @@ use baton_model::ids::NodeId;
 pub const FAILURE_DELAY: Duration = Duration::from_secs(1);
 
 /// The kind under which the API seals a login link, and the console opens it. Like a session of the console, the link
-/// contains its expiry in Unix seconds, an API key and the user's name, separated by spaces.
+/// contains its expiry in Unix seconds, an API key and the user's name, separated by spaces. A second line makes it
+/// unique.
 pub const LOGIN_LINK_KIND: &str = "console logins";
 
 /// Decides which calls a server admits. It runs for every call, so it must be cheap and must not block.

@@ -73,9 +73,14 @@ impl SystemGroup {
         self.record(Record::JobRun(run)).await
     }
 
-    /// Ends a console session on every node.
-    pub async fn end_session(&self, id: u64, expires_at: Timestamp) -> Result<(), ClusterError> {
-        self.record(Record::EndedSession(pb::EndedSession { id, expiry_unix_ms: expires_at.as_millisecond() })).await
+    /// Ends a console session on every node. With `only_once`, fails if it has already ended.
+    pub async fn end_session(&self, id: u64, expires_at: Timestamp, only_once: bool) -> Result<(), ClusterError> {
+        self.record(Record::EndedSession(pb::EndedSession {
+            id,
+            expiry_unix_ms: expires_at.as_millisecond(),
+            only_once,
+        }))
+        .await
     }
 
     /// Writes a record. Fails unless this node leads the system group.
@@ -88,7 +93,11 @@ impl SystemGroup {
             Record::EndedSession(session) => {
                 let mut ended =
                     self.read(|records| ended_sessions(records)).await.map_err(ClusterError::unavailable)?;
-                ended.insert(session.id, from_millis(session.expiry_unix_ms), self.now());
+                let expires_at = from_millis(session.expiry_unix_ms);
+                if session.only_once && ended.contains(session.id, expires_at) {
+                    return Err(ClusterError::refused("this link has already been used"));
+                }
+                ended.insert(session.id, expires_at, self.now());
                 ended_sessions_write(&ended)
             }
         };

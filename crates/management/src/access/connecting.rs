@@ -36,7 +36,8 @@ impl AccessService {
         let key = key.ok_or_else(|| ClusterError::refused(reason))?;
         let signer = self.links.signer(LOGIN_LINK_KIND).ok_or_else(|| ClusterError::unavailable(NO_LINK_KEY))?;
         let end = saturating_add(self.clock.wall_now(), LOGIN_LINK_LIFETIME).as_second();
-        let link = signer.seal(format!("{end} {key} {}", one_line(name, NAME_CHARS_MAX)).as_bytes());
+        let name = one_line(name, NAME_CHARS_MAX);
+        let link = signer.seal(format!("{end} {key} {name}\n{}", uuid::Uuid::new_v4().simple()).as_bytes());
         Ok(pb::LoginLink { origin: self.console_origin(), path: format!("/console/login?link={link}") })
     }
 
