@@ -161,15 +161,15 @@ async fn a_consumer_belongs_to_the_first_key_that_acknowledges_until_it_is_hande
     let own = admin.with_key("create loader --role read").await;
     let other = admin.with_key("create dashboard --role read").await;
     assert!(admin.try_run("feed create crm --for-key laoder").await.unwrap_err().contains("baton key list"));
-    admin.run("feed create crm").await;
+    admin.run("feed create crm --retention 20d").await;
     own.run("feed read crm").await;
-    admin.run("feed create crm").await;
+    admin.run("feed create crm --retention 20d").await;
     admin.run("suppression add ada@example.org").await;
     assert!(other.try_run("feed read crm").await.unwrap_err().contains("belongs to API key `loader`"));
     assert!(own.run("feed read crm").await.contains("ada@example.org"));
     assert_eq!(other.run("feed read crm --peek").await, "");
 
-    admin.run("feed create crm --for-key dashboard --replace").await;
+    assert!(admin.run("feed hand-over crm --for-key dashboard").await.contains("20d"));
     admin.run("suppression add ben@example.org").await;
     assert!(own.try_run("feed read crm").await.unwrap_err().contains("belongs to API key `dashboard`"));
     assert!(other.run("feed read crm").await.contains("ben@example.org"));

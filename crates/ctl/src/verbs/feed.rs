@@ -35,6 +35,14 @@ pub enum FeedVerb {
         #[arg(long)]
         no_snapshot: bool,
     },
+    /// Change the API key that may acknowledge a consumer's changes
+    HandOver {
+        #[command(flatten)]
+        target: FeedTarget,
+        /// Name of the API key
+        #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        for_key: String,
+    },
     /// Delete a consumer
     Delete(FeedTarget),
 }
@@ -88,11 +96,7 @@ impl FeedVerb {
         let consumer = match self {
             Self::Read(read) => return read.run(connection).await,
             Self::List => {
-                let found = client
-                    .ask(pb::ListConsumersRequest::default(), async |node, request| {
-                        node.feed().list_consumers(request).await
-                    })
-                    .await?;
+                let found = list_consumers(connection).await?;
                 return Ok(CommandOutput::new(json::from_pb(&found), format_list(found.consumers)));
             }
             Self::Delete(FeedTarget { name, by }) => {
@@ -115,6 +119,22 @@ impl FeedVerb {
                         async |node, request| node.feed().reset_consumer(request).await,
                     )
                     .await?
+            }
+            Self::HandOver { target: FeedTarget { name, by }, for_key } => {
+                let known = list_consumers(connection).await?.consumers.into_iter().find(|it| it.name == name);
+                let missing = || CliError::new(CliExit::NotFound, format!("there is no consumer `{name}`"), "");
+                let pb::Consumer { provider, types, retention_seconds, .. } = known.ok_or_else(missing)?;
+                let request = pb::CreateConsumerRequest {
+                    name,
+                    provider,
+                    types,
+                    retention_seconds,
+                    replace: true,
+                    by,
+                    key: for_key,
+                    ..Default::default()
+                };
+                client.ask(request, async |node, request| node.feed().create_consumer(request).await).await?
             }
             Self::Create(FeedCreateArgs {
                 target: FeedTarget { name, by },
@@ -145,6 +165,11 @@ impl FeedVerb {
         };
         Ok(CommandOutput::new(json::from_pb(&consumer), format_list(vec![consumer])))
     }
+}
+
+async fn list_consumers(connection: &ClusterConnection) -> Result<pb::ListConsumersResponse, CliError> {
+    let call = async |node: baton_client::Node, request| node.feed().list_consumers(request).await;
+    Ok(connection.client().ask(pb::ListConsumersRequest::default(), call).await?)
 }
 
 fn format_list(consumers: Vec<pb::Consumer>) -> String {

@@ -128,7 +128,7 @@ pub enum AccessError {
     /// The named consumer of the change feed accepts acknowledgements only from this key.
     #[error(
         "consumer `{0}` belongs to API key `{1}`: use that key, read without acknowledging (`baton feed read --peek`), \
-         or have an operator hand it over (`baton feed create --for-key NAME --replace`)"
+         or have an operator hand it over (`baton feed hand-over {0} --for-key NAME`)"
     )]
     ConsumerKey(String, String),
     /// The key exceeded its rate limit.
