@@ -162,3 +162,13 @@ async fn a_script_can_wait_for_the_health_of_the_node_that_it_has_just_started()
     let health = command(&["cluster", "health", "--wait=1m", "--endpoint", &endpoint]).output().await.unwrap();
     assert!(health.status.success(), "{health:?}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_start_saves_the_context_if_the_cluster_has_no_key() {
+    let (mut cluster, admin) = start_secured("").await;
+    for key in ["first-admin", "admin"] {
+        admin.run(&format!("key revoke {key}")).await;
+    }
+    cluster.node_mut(1).restart().await.unwrap();
+    eventually("the context works", async || with_context(&cluster, "key list").await).await;
+}

@@ -26,6 +26,12 @@ impl FirstContext {
     pub const ADVICE: &str = "create an API key over the node's admin socket: `baton key create NAME --role admin \
                               --endpoint unix:DATA_DIR/admin.sock`";
 
+    /// Returns whether nobody has an API key, as after a first start that was interrupted.
+    pub async fn is_missing(socket: &ClusterConnection) -> bool {
+        let call = async |node: Node, request| node.access().list_keys(request).await;
+        socket.client().ask(admin::ListKeysRequest {}, call).await.is_ok_and(|all: admin::Keys| all.keys.is_empty())
+    }
+
     /// Creates the key over a connection to the admin socket. Returns `None` if the certificates are not managed.
     pub async fn create(socket: &ClusterConnection, process_env: &ProcessEnv) -> Result<Option<Self>, CliError> {
         let Some(admin::Authority { certificates, endpoint }) = fetch_authority(socket).await? else { return Ok(None) };

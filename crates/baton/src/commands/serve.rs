@@ -20,9 +20,10 @@ pub(crate) struct ServeArgs {
     /// Path to the TOML configuration file; `BATON__SECTION__KEY` environment variables override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Initialise a single-node cluster if the data directory is empty; otherwise this flag has no effect
+    /// Initialise a single-node cluster if the data directory is empty
     ///
-    /// The cluster is secured, and gets a CA and an admin API key, which is saved in a context.
+    /// The cluster is secured, and gets a CA and an admin API key, which is saved in a context. A later start only
+    /// creates that key again, if the cluster has no API key at all.
     #[arg(long)]
     init: bool,
     /// Ask callers to try again until the cluster is restored or has documents, as `cluster.await_restore` does
@@ -46,7 +47,9 @@ impl ServeArgs {
         super::ignore_file_size_signal()?;
         let bootstrap_mode = if self.init { BootstrapMode::SingleNode } else { BootstrapMode::AsConfigured };
         let directory = loaded.config.storage.dir.clone();
-        let is_first_start = self.init && matches!(NodeIdentity::read(&directory), Ok(None));
+        let identity = NodeIdentity::read(&directory);
+        let is_first_start = matches!(identity, Ok(None));
+        let has_cluster_ca = identity.is_ok_and(|identity| identity.is_some_and(|it| it.cluster_ca.is_some()));
         let started = tokio::select! {
             started = RunningNode::start(loaded.config, bootstrap_mode) => started,
             // Starting may take indefinitely, while the node waits to be initialised or to join a cluster.
@@ -55,7 +58,10 @@ impl ServeArgs {
         let node =
             started.map_err(|error| CliError::new(CliExit::Failed, super::error_chain(&error), advice(&error)))?;
         let welcome = async {
-            if is_first_start && let Err(error) = welcome(&directory, process_env).await {
+            if self.init
+                && (is_first_start || has_cluster_ca)
+                && let Err(error) = welcome(&directory, is_first_start, process_env).await
+            {
                 tracing::warn!("cannot prepare the first login: {}; {}", error.message, FirstContext::ADVICE);
             }
             std::future::pending::<()>().await;
@@ -83,12 +89,15 @@ impl ServeArgs {
     }
 }
 
-/// Saves the first context of a new cluster. Only a terminal gets a login link, because any other output may be a log.
-async fn welcome(directory: &Path, process_env: &ProcessEnv) -> Result<(), CliError> {
+/// Saves a context for a cluster that is new or has no API key. Only a terminal gets a login link, because any other
+/// output may be a log.
+async fn welcome(directory: &Path, is_first_start: bool, process_env: &ProcessEnv) -> Result<(), CliError> {
     let socket = Endpoints { urls: vec![format!("unix:{}", directory.join(SOCKET_FILE).display())] };
-    let Some(context) = FirstContext::create(&ClusterConnection::open(&socket).await?, process_env).await? else {
+    let socket = ClusterConnection::open(&socket).await?;
+    if !is_first_start && !FirstContext::is_missing(&socket).await {
         return Ok(());
-    };
+    }
+    let Some(context) = FirstContext::create(&socket, process_env).await? else { return Ok(()) };
     tracing::info!("{}", context.describe());
     if io::stdout().is_terminal() {
         let link = context.login_link(process_env).await?;

@@ -78,7 +78,7 @@ pub enum AccessError {
     /// The call requires an API key, but has none.
     #[error(
         "this call requires an API key: send it as `authorization: Bearer baton_…`. On a node's own machine, the admin \
-         socket works without one: --endpoint unix:DATA_DIR/admin.sock"
+         socket works without one, also for `baton key create`: --endpoint unix:DATA_DIR/admin.sock"
     )]
     NoKey,
     /// The secret matches no API key.
