@@ -62,9 +62,14 @@ impl ClusterConnection {
 
     /// Connects like [`Self::open`], with further settings such as a CA and an API key.
     pub fn with_config(config: ClientConfig) -> BoxFuture<'static, Result<Self, CliError>> {
+        Self::within(config, CONNECT_WAIT_MAX)
+    }
+
+    /// Connects like [`Self::with_config`], but waits this long for a node.
+    pub(crate) fn within(config: ClientConfig, wait_max: Duration) -> BoxFuture<'static, Result<Self, CliError>> {
         Box::pin(async move {
             let client = Client::connect(config)?;
-            let node = client.reach(CONNECT_WAIT_MAX).await?;
+            let node = client.reach(wait_max).await?;
             Ok(Self { client, node })
         })
     }

@@ -239,6 +239,11 @@ impl Verb {
                 Self::Key(verb) => verb.run(&connect().await?).await,
                 Self::Cert(verb) => verb.run(process_env.now),
                 Self::Context(verb) => verb.run(endpoints, credentials, process_env),
+                Self::Cluster(verb @ cluster::ClusterVerb::Init(_)) => {
+                    let config = credentials.client_config(endpoints, process_env)?;
+                    verb.run(&ClusterConnection::within(config, cluster::init::START_WAIT_MAX).await?, process_env)
+                        .await
+                }
                 Self::Cluster(verb) => verb.run(&connect().await?, process_env).await,
             }
         })

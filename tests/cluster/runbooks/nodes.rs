@@ -61,7 +61,6 @@ host=node-1.example.internal
 (cat cluster/debian/node.toml; printf '[node]\ngrpc = "%s:7400"\npeer = "%s:7401"\nhttp = "%s:7402"' $host $NETWORK.9 $host) > one.toml
 scp one.toml root@$host:/etc/baton/node.toml
 ssh root@$host systemctl enable --now baton
-curl --fail --silent --retry 10 --retry-all-errors http://$host:7402/livez
 ssh root@$host baton cluster init --nodes 1 --endpoint unix:/var/lib/baton/admin.sock
 ssh root@$host baton cluster ca > ca.pem
 ssh root@$host baton key create ada --role admin > ada.key

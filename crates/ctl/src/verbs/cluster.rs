@@ -9,7 +9,7 @@ mod catch_up;
 mod check;
 mod diagnose;
 pub(super) mod health;
-mod init;
+pub(super) mod init;
 mod jobs;
 mod kill_switch;
 mod node_lifecycle;

@@ -11,8 +11,8 @@ use tonic::{Code, Request, Response};
 use crate::verbs::by::by;
 use crate::{CliError, ClusterConnection, CommandOutput, FirstContext, ProcessEnv};
 
-/// How long the node may take to serve again after it has been initialised.
-const START_WAIT_MAX: Duration = Duration::from_secs(30);
+/// How long the node may take to listen after its start, and again after it has been initialised.
+pub(crate) const START_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The pause between two calls to a node that is starting.
 const PROBE_EVERY: Duration = Duration::from_millis(50);
