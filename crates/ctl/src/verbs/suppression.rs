@@ -97,6 +97,8 @@ pub struct SuppressionLiftArgs {
     #[command(flatten)]
     filter: EntryFilter,
     /// Only entries with this scope: `everything`, `marketing`, `topic:ID` or `purpose:ID`
+    ///
+    /// Without it, the entries count as mistakes, and no longer follow former holders of the address either.
     #[arg(long)]
     scope: Option<String>,
     /// ID of the customer who has the address; required only with `--type chat`
