@@ -125,13 +125,15 @@ pub(crate) async fn they_protect_recipients() -> Result<String, Skipped> {
     };
     eventually("the unsubscribe has its author", is_reversed).await;
 
+    // The release sends a message again if it stalls before it has stored the outcome.
+    received.lock().unwrap().clear();
     operator.run("event send cleo Offer").await;
     let names_copies = async || {
         let (Ok(health) | Err(health)) = operator.try_run("cluster health").await;
         health.contains("its reader can unsubscribe them").then_some(())
     };
     eventually("health says why the message waits", names_copies).await;
-    assert!(received.lock().unwrap().is_empty());
+    assert_eq!(received.lock().unwrap().pop(), None);
     operator.apply(WITHOUT_COPY).await;
     let message = next_message().await;
     assert!(!message.to_string().contains("boss@example.org"), "{message}");
