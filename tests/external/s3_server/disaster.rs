@@ -161,11 +161,7 @@ async fn act(operator: &TestCaller, number: usize) -> bool {
     let ingest = async |event| matches!(operator.client().ingest(vec![event]).await[0], Answer::Accepted(_));
     let does = async |command: String| operator.try_run(&format!("{command} --reason asked")).await.is_ok();
     match ACTIONS[number % ACTIONS.len()] {
-        CustomerAction::Event => ingest(track(&id, "act", "Viewed", &json!({}))).await,
-        CustomerAction::Unsubscribe => {
-            ingest(track(&id, "act", "Subscription Changed", &json!({"topic": "offers", "status": "unsubscribed"})))
-                .await
-        }
+        action @ (CustomerAction::Event | CustomerAction::Unsubscribe) => ingest(event_for(action, &id)).await,
         CustomerAction::Suppress => does(format!("suppression add {id}@example.org")).await,
         CustomerAction::Erase => does(format!("customer erase {id}")).await,
         CustomerAction::Merge => {
@@ -174,6 +170,14 @@ async fn act(operator: &TestCaller, number: usize) -> bool {
             ingest(identify(&format!("{id}-main"), "main", &json!({}))).await
                 && operator.post("/baton.v1.CustomerService/Merge", &request.to_string()).await.status == 200
         }
+    }
+}
+
+fn event_for(action: CustomerAction, customer: &str) -> pb::Event {
+    if action == CustomerAction::Unsubscribe {
+        track(customer, "act", "Subscription Changed", &json!({"topic": "offers", "status": "unsubscribed"}))
+    } else {
+        track(customer, "act", "Viewed", &json!({}))
     }
 }
 
@@ -193,9 +197,7 @@ async fn check(operator: &TestCaller, number: usize, received: &ProviderRequests
             .then_some(())
     };
     eventually(&id, &is_settled).await;
-    let name = if act == CustomerAction::Unsubscribe { "Subscription Changed" } else { "Viewed" };
-    let answers =
-        client.ingest(vec![track(&id, "act", name, &json!({})), track(&id, "probe", "Probe", &json!({}))]).await;
+    let answers = client.ingest(vec![event_for(act, &id), track(&id, "probe", "Probe", &json!({}))]).await;
     assert_eq!(
         matches!(answers[0], Answer::Duplicate),
         matches!(act, CustomerAction::Event | CustomerAction::Unsubscribe),
