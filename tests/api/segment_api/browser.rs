@@ -257,3 +257,18 @@ async fn after_a_merge_unsigned_events_count_only_in_rules_that_ask_for_them() {
     let measured = shop.operator.run("measure orders -o json").await;
     assert!(measured.contains("\"count\": 2"), "only the visitor's own two orders count: {measured}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_the_server_has_said_about_a_visitor_counts_beside_their_unsigned_traits() {
+    let shop = IngressFixture::start(1, "").await;
+    let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    let unsigned = async |traits: Value| {
+        assert!(site.send(&shop, "/v1/i", json!({"anonymousId": "v7", "traits": traits})).await);
+    };
+    shop.operator.run("event send ada --trait coupon=old").await;
+    shop.operator.run("event send anonymous:v7 --trait coupon=null").await;
+    site.sign_in(&shop, "ada").await;
+    unsigned(json!({"coupon": "free", "colour": "green"})).await;
+    let customer: Value = shop.operator.run("customer get ada -o json").await.parse().unwrap();
+    assert_eq!(customer["traits"], json!({"colour": "green"}));
+}

@@ -12,7 +12,7 @@ use baton_model::customer_set::LISTS_TRAIT;
 use baton_model::event::Event;
 use baton_model::format::DataFormat;
 use baton_model::permission::{PreferenceStatement, StatementBasis};
-use baton_model::profile::{BlockedAddress, Profile};
+use baton_model::profile::{BlockedAddress, Profile, TraitTimes};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::tags::TAGS_TRAIT;
 use baton_model::taxonomy::{Channel, Taxonomy};
@@ -43,8 +43,10 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     }
     let mut shared = Cow::Borrowed(theirs);
     if is_visitor && is_stranger(turn, theirs) {
-        // The visitor may be another person, so nothing that they have set may become an address of the customer.
-        let Profile { traits, unsigned, .. } = shared.to_mut();
+        // The visitor may be another person, so their traits only fill gaps, and never become an address.
+        let Profile { traits, unsigned, trait_times, .. } = shared.to_mut();
+        // Without their times, no trait counts as removed.
+        *trait_times = TraitTimes { most: trait_times.most, ..TraitTimes::default() };
         traits.retain(|name, _| !is_guarded(name, &current.taxonomy));
         unsigned.traits = traits.keys().cloned().collect();
     }
@@ -146,8 +148,7 @@ fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
     let mut dropped = 0;
     let our_times = ours.trait_times.others.decode();
     let their_times = theirs.trait_times.others.decode();
-    // A removal leaves no mark, so that of a visitor may have been unsigned.
-    let removed = their_times.keys().filter(|name| !is_visitor && !theirs.traits.contains_key(*name));
+    let removed = their_times.keys().filter(|name| !theirs.traits.contains_key(*name));
     for name in theirs.traits.keys().chain(removed) {
         let value = theirs.traits.get(name);
         let is_unsigned = theirs.unsigned.traits.contains(name);

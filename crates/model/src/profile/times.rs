@@ -18,7 +18,7 @@ use crate::value::{EncodedFields, Fields, FieldsEncoder, Value};
 pub struct TimestampMap(EncodedFields);
 
 /// Limits the timestamps of removed traits or closed tickets to about a hundred. The oldest are dropped first, so only
-/// an even older update could wrongly restore an entry.
+/// an even older update or an unsigned event could wrongly restore an entry.
 const REMOVED_BYTES_MAX: usize = 2_048;
 
 /// The approximate encoded size of an entry, without its name.
