@@ -265,10 +265,24 @@ async fn what_the_server_has_said_about_a_visitor_counts_beside_their_unsigned_t
     let unsigned = async |traits: Value| {
         assert!(site.send(&shop, "/v1/i", json!({"anonymousId": "v7", "traits": traits})).await);
     };
-    shop.operator.run("event send ada --trait coupon=old").await;
+    for (id, rule) in [("trial", "customer.traits.plan == 'trial'"), ("tokyo", "customer.timezone == 'Asia/Tokyo'")] {
+        let journey = format!("id: left-{id}, category: service, entry: {{segment: {{exits: {id}}}}}");
+        let steps = "steps: [{id: end, exit: completed}]";
+        shop.operator
+            .apply(&format!("{{kind: Segment, id: {id}, rule: {rule}}}\n---\n{{kind: Journey, {journey}, {steps}}}"))
+            .await;
+    }
+    shop.operator.apply("{kind: Topic, id: offers, default: subscribed}").await;
+    let opt_out = json!({"topic": "offers", "status": "unsubscribed"});
+    shop.operator.client().ingest(vec![tests::events::track("ada", "no", "Subscription Changed", &opt_out)]).await;
+    shop.operator.run("event send anonymous:v7 --trait plan=trial").await;
+    unsigned(json!({"timezone": "Asia/Tokyo"})).await;
+    shop.operator.run("event send ada --trait coupon=old --trait plan=paid --trait timezone=Europe/Berlin").await;
     shop.operator.run("event send anonymous:v7 --trait coupon=null").await;
     site.sign_in(&shop, "ada").await;
     unsigned(json!({"coupon": "free", "colour": "green"})).await;
     let customer: Value = shop.operator.run("customer get ada -o json").await.parse().unwrap();
-    assert_eq!(customer["traits"], json!({"colour": "green"}));
+    assert_eq!(customer["traits"], json!({"colour": "green", "plan": "paid", "timezone": "Europe/Berlin"}));
+    let timeline = shop.operator.run("customer timeline ada").await;
+    assert!(timeline.contains("left-trial") && !timeline.contains("left-tokyo"), "{timeline}");
 }

@@ -3,9 +3,11 @@
 
 use std::sync::Arc;
 
+use baton_journey::segment::Segment;
 use baton_model::decision::DecisionCause;
 use baton_model::history::{HistorySource, StoredEvent};
 use baton_model::identity::{merged_from, with_merged_from};
+use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, SendState};
 use baton_model::text_id::{CustomerId, SegmentId};
@@ -19,6 +21,7 @@ use crate::phases::{fire_timers, migration, pass, segments, withdrawal};
 use crate::profile::addresses::address_hash;
 use crate::steps::emit;
 use crate::stimulus::Stimulus;
+use crate::turn::evaluate::EvaluationView;
 use crate::turn::{AbortReason, Turn};
 use crate::{
     CommandResponse, HistoryInput, MergeCause, MergeClaim, MergeHandover, OutboxChange, SegmentMemberChange, invariants,
@@ -101,7 +104,7 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     if !is_live {
         turn.internal_inputs.truncate(queued_before);
     } else if secondary.is_visitor() {
-        ignore_unsigned_memberships(turn, &inherited, !state.profile.unsigned.is_empty());
+        ignore_unsigned_memberships(turn, &inherited, &state.profile);
     }
     let our_orders = turn.state.enrolments.analytics.orders.clone();
     enrolments::absorb(turn, &secondary, state);
@@ -162,17 +165,30 @@ fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) -> Vec<SegmentId
 
 /// A visitor's membership ends with the merge if it rested on unsigned data. The customer never had it, so leaving it
 /// triggers no journey.
-fn ignore_unsigned_memberships(turn: &mut Turn<'_>, inherited: &[SegmentId], had_unsigned_traits: bool) {
+fn ignore_unsigned_memberships(turn: &mut Turn<'_>, inherited: &[SegmentId], visitor: &Profile) {
     let current = Arc::clone(&turn.current);
     let has_ended = |id: &SegmentId| inherited.contains(id) && !turn.state.segments.members.contains_key(id);
-    for segment in current.segments.iter().filter(|segment| has_ended(&segment.id)) {
+    let ended: Vec<_> = current.segments.iter().filter(|segment| has_ended(&segment.id)).collect();
+    for segment in ended {
         let reads = segment.rule.reads();
         let reads_anything = reads.all_events || !reads.segments.is_empty();
         let is_read =
             |event: &Arc<StoredEvent>| event.is_unsigned() && (reads_anything || reads.events.contains(&event.name));
-        if (had_unsigned_traits && reads.traits) || turn.log.events().all().any(is_read) {
+        let may_read_unsigned_traits = !visitor.unsigned.is_empty() && (reads.traits || reads.zone);
+        if turn.log.events().all().any(is_read)
+            || (may_read_unsigned_traits && !matches(turn, segment, visitor.trusted().traits))
+        {
             turn.internal_inputs
                 .retain(|input| !matches!(input, InternalInput::Segment(change) if change.segment == segment.id));
         }
     }
+}
+
+/// Whether the segment's rule would hold if the customer had these traits.
+fn matches(turn: &mut Turn<'_>, segment: &Segment, traits: Fields) -> bool {
+    let own = Profile::clone(&turn.state.profile);
+    turn.state.set_profile(Profile { traits, ..own.clone() });
+    let outcome = turn.evaluate(&segment.rule, EvaluationView::for_segment(&segment.id));
+    turn.state.set_profile(own);
+    outcome.value
 }
