@@ -286,3 +286,18 @@ async fn what_the_server_has_said_about_a_visitor_counts_beside_their_unsigned_t
     let timeline = shop.operator.run("customer timeline ada").await;
     assert!(timeline.contains("left-trial") && !timeline.contains("left-tokyo"), "{timeline}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_time_zone_of_an_unsigned_call_starts_no_journey_at_a_merge() {
+    let shop = IngressFixture::start(1, "").await;
+    let site = Site::from_key_command(&shop, "create site --browser --origin https://www.shop.example").await;
+    let documents = "{kind: Segment, id: tokyo, rule: customer.timezone == 'Asia/Tokyo'}\n---\n\
+        {kind: Journey, id: moved, category: service, entry: {segment: {exits: tokyo}}, steps: [{id: end, exit: completed}]}";
+    shop.operator.apply(documents).await;
+    shop.operator.run("event send ada --trait timezone=Europe/Berlin").await;
+    let call = json!({"anonymousId": "v7", "event": "Viewed", "context": {"timezone": "Asia/Tokyo"}});
+    assert!(site.send(&shop, "/v1/t", call).await);
+    site.sign_in(&shop, "ada").await;
+    let timeline = shop.operator.run("customer timeline ada").await;
+    assert!(timeline.contains("left segment tokyo") && !timeline.contains("moved"), "{timeline}");
+}

@@ -172,8 +172,10 @@ fn ignore_unsigned_memberships(turn: &mut Turn<'_>, inherited: &[SegmentId], vis
     for segment in ended {
         let reads = segment.rule.reads();
         let reads_anything = reads.all_events || !reads.segments.is_empty();
-        let is_read =
-            |event: &Arc<StoredEvent>| event.is_unsigned() && (reads_anything || reads.events.contains(&event.name));
+        let is_read = |event: &Arc<StoredEvent>| {
+            let sets_zone = reads.zone && event.context.contains("timezone");
+            event.is_unsigned() && (reads_anything || sets_zone || reads.events.contains(&event.name))
+        };
         let may_read_unsigned_traits = !visitor.unsigned.is_empty() && (reads.traits || reads.zone);
         if turn.log.events().all().any(is_read)
             || (may_read_unsigned_traits && !matches(turn, segment, visitor.trusted().traits))
