@@ -48,18 +48,20 @@ async fn check_bill_is_shown_and_resent(node: &NodeProcess) {
 }
 
 async fn check_former_addresses_are_listed(node: &NodeProcess) {
-    let listed = eventually("all opt-outs are copied", async || {
-        let listed: Value = operator(node).try_run("suppression list -o json").await.ok()?.parse().unwrap();
-        listed["suppressions"].as_array().filter(|entries| entries.len() >= 3).cloned()
-    });
-    let words = |entry: &Value| ["address", "cause", "scope"].map(|field| entry[field].as_str().unwrap()).join(" ");
-    let mut entries: Vec<_> = listed.await.iter().map(words).collect();
-    entries.sort();
     let expected = [
+        // A later migration lists the unsubscribe in Ada's profile for her current address.
+        "ada@new.example unsubscribe topic:offers",
         "ada@old.example unsubscribe marketing",
         "ada@old.example unsubscribe topic:offers",
         "ben@old.example complaint everything",
     ];
+    let listed = eventually("all opt-outs are copied", async || {
+        let listed: Value = operator(node).try_run("suppression list -o json").await.ok()?.parse().unwrap();
+        listed["suppressions"].as_array().filter(|entries| entries.len() >= expected.len()).cloned()
+    });
+    let words = |entry: &Value| ["address", "cause", "scope"].map(|field| entry[field].as_str().unwrap()).join(" ");
+    let mut entries: Vec<_> = listed.await.iter().map(words).collect();
+    entries.sort();
     assert_eq!(entries, expected);
 }
 
