@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use baton_control::suppression::imports::ImportEffect;
-use baton_customer::{ImportedConsent, was_tag_removed_after};
+use baton_customer::{HistoryInput, HistoryRow, ImportedConsent, was_tag_removed_after};
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::ErasureId;
 use baton_model::event::EventOrigin;
@@ -13,7 +13,7 @@ use baton_model::identity::{IdentityStatus, MATCHED_BY};
 use baton_model::permission::{
     self, ContactTarget, CustomerRecipient, RecipientSuppressions, has_only_written, may_contact,
 };
-use baton_model::profile::Profile;
+use baton_model::profile::{Consent, Profile};
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::suppression::ImportId;
@@ -28,13 +28,16 @@ use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryRea
 use baton_ports::record_store::Records;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
-use baton_storage::records::{ReadRowError, erasures, has_customer, merged_into, profile_of};
+use baton_storage::records::{ReadRowError, erasures, has_customer, inputs, merged_into, profile_of};
 use baton_wire::pb::v1::{self as pb, ContactChange};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 
 use super::request::{ParsedContact, is_sms_topic, parse_consent, traits_of};
 use super::{ContactService, skipped};
+
+/// How many of a customer's newest inputs are searched for the event with which an erased person has returned.
+const INPUTS_MAX: usize = 20_000;
 
 /// What a shard stores under a customer id.
 enum StoredCustomer {
@@ -158,7 +161,7 @@ impl ContactService {
         let mut events = Vec::new();
         for (mut update, listed) in updates.into_iter().zip(listed) {
             let result = &mut results[update.index];
-            if let Some(problem) = update.obstacle(&listed) {
+            if let Some(problem) = update.obstacle(self, &listed).await? {
                 *result = pb::ContactResult { customer_id: update.customer.to_string(), ..skipped(problem.to_owned()) };
                 continue;
             }
@@ -327,17 +330,9 @@ impl ContactUpdate {
     }
 
     /// Why a contact must be skipped. The row of an erased person creates no customer, and does not go to another one.
-    fn obstacle(&self, listed: &RecipientSuppressions) -> Option<&'static str> {
-        // An opt-out or an import of old orders may have created the id, so only its address shows that the person is
-        // back.
-        let has_address = !self.traits.contains_key(self.contact.address.kind().name());
-        let has_returned = if self.is_matched_by_address {
-            has_address && self.customer.may_be_provisional() && !has_only_written(&self.profile)
-        } else {
-            // Unlike a row of an old file, a request to create the id is deliberate.
-            has_address || self.contact.is_create_only
-        };
-        if !has_returned && !self.was_erased && listed.own.iter().any(|record| record.is_erased) {
+    async fn obstacle(&self, service: &ContactService, listed: &RecipientSuppressions) -> Result<Option<&'static str>, RpcError> {
+        let is_erased = !self.was_erased && listed.own.iter().any(|record| record.is_erased);
+        Ok(if is_erased && !self.has_returned(service).await? {
             Some(
                 "a customer with this address was erased: if they have returned, they can sign up again, or your \
                  service can send the address in an event, and the row can then name that event's customer id",
@@ -345,7 +340,36 @@ impl ContactUpdate {
         } else {
             (self.is_matched_by_address && !self.exists && !self.customer.may_be_provisional())
                 .then_some("the phone number has no country code: add it, or a column with the country")
+        })
+    }
+
+    /// Whether the erased person with this address is back. An opt-out or an import of old orders may have created the
+    /// id, and even have given it the address, so only an event that was stated on purpose shows that.
+    async fn has_returned(&self, service: &ContactService) -> Result<bool, RpcError> {
+        // Unlike a row of an old file, a request to create the id is deliberate.
+        if !self.is_matched_by_address && self.contact.is_create_only {
+            return Ok(true);
         }
+        let name = self.contact.address.kind().name();
+        if self.traits.contains_key(name) {
+            return Ok(false);
+        }
+        if self.is_matched_by_address && (!self.customer.may_be_provisional() || has_only_written(&self.profile)) {
+            return Ok(false);
+        }
+        if self.profile.consents.values().any(|stated| stated.value == Consent::Granted) {
+            return Ok(true);
+        }
+        let id = self.customer.clone();
+        let states_address = move |row: &HistoryRow| match &row.input {
+            HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } => {
+                let is_contact = matches!(event.origin(), EventOrigin::ContactById | EventOrigin::ContactByAddress);
+                (is_contact || !event.historical) && traits.contains_key(name)
+            }
+            _ => false,
+        };
+        let search = move |records: &dyn Records| Ok(inputs(records, &id, u64::MAX, INPUTS_MAX)?.iter().any(states_address));
+        Ok(service.0.customers.read(&self.customer, search).await?)
     }
 
     /// Whether the row states the email address together with the customer's id.
