@@ -11,7 +11,7 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 9] = [
+const KNOWN_FAULTS: [KnownFault; 8] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
     // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
@@ -28,9 +28,6 @@ const KNOWN_FAULTS: [KnownFault; 9] = [
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
     // The customer is missing: `join a x; backup; erase a; allow a; opt-in a; restore-supplement; cart b; merge a b`.
     KnownFault { name: "restore-loses-opt-in", is_shown_by: restores_opt_in_of_erased_id },
-    // The former number gets marketing again, because the report does not name it:
-    // `sms; join a x; welcome b; merge a b; address b y; address a x; erase b; report y; allow a; join a y`.
-    KnownFault { name: "report-misses-former-number", is_shown_by: reports_erased_sms_to_former_number },
 ];
 
 impl KnownFault {
@@ -89,8 +86,4 @@ fn restores_opt_in_of_erased_id(model: &Model, operation: Operation) -> bool {
     let Some(backup) = model.backup() else { return false };
     let has_returned = |id| model.customer(id).has_opted_in_after_erasure_since(backup.customer(id));
     operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(has_returned)
-}
-
-fn reports_erased_sms_to_former_number(model: &Model, operation: Operation) -> bool {
-    matches!(operation, Operation::Report(mailbox) if model.has_erased_sms_to_former_number(mailbox))
 }

@@ -77,12 +77,6 @@ impl Model {
         }
     }
 
-    /// Whether the last newsletter to this number went to a customer who was then erased with another number.
-    pub(crate) fn has_erased_sms_to_former_number(&self, mailbox: Mailbox) -> bool {
-        let last = self.newsletters.get(&mailbox).and_then(|it| self.customer(it.customer).erased_address);
-        self.uses_sms() && last.is_some_and(|(last, _)| last != mailbox)
-    }
-
     /// The address in the record of an erased id. The record of an alias may have another of the person's addresses.
     fn last_addresses(&self, id: Id) -> Vec<(Mailbox, Truth)> {
         let Some((last, is_recorded)) = self.customer(id).erased_address else { return Vec::new() };

@@ -204,6 +204,7 @@ impl CustomerService {
         let now = to_millis(self.clock.now());
         Box::pin(self.restore_removed_addresses(&mut found)).await?;
         Box::pin(self.list_last_opt_outs(customer, &mut found)).await?;
+        Box::pin(self.link_messages(&found)).await?;
         let mut addresses = self.hashed_addresses(&found).await?;
         let unlisted = Box::pin(self.unlisted_opt_outs(customer, &found.profile, &addresses, now)).await?;
         add_opt_outs(&mut addresses, &unlisted);

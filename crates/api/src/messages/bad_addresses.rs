@@ -162,11 +162,13 @@ impl MessageService {
         if !named.is_empty() {
             return self.list.write_concealed_statements(named).await.map_err(unavailable);
         }
-        // It is not known which address the report is about. Marketing can stop at all of them, but receipts must not.
+        let is_linked =
+            self.list.report_on_linked_message(report.send, action.clone(), report.at).await.map_err(unavailable)?;
+        // The report may be about any of the last addresses. Marketing can stop at all of them, but receipts must not.
         let SuppressionAction::Suppress(cause @ (SuppressionCause::Complaint | SuppressionCause::Unsubscribe), _) =
             action
         else {
-            return Err(missing);
+            return if is_linked { Ok(()) } else { Err(missing) };
         };
         let opt_out = RetainedOptOut {
             cause,

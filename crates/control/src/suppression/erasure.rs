@@ -7,7 +7,7 @@
 use baton_governance::destination;
 use baton_model::confirmation::{SIGN_UP_PREFIX, normalise_mailbox};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, Tombstone};
-use baton_model::ids::{Slot, WorkspaceId};
+use baton_model::ids::{SendId, Slot, WorkspaceId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
     BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionEntry,
@@ -39,6 +39,10 @@ impl ListHasher {
     /// The name of the list that the pending sign-ups of a mailbox are on, by which an erasure finds them.
     pub fn sign_up_list(&self, email: &str) -> String {
         format!("{SIGN_UP_PREFIX}{:032x}", self.hash(&["sign-ups", &normalise_mailbox(email)]).0)
+    }
+
+    fn message(&self, send: SendId) -> ListKey {
+        self.hash(&["message", &send.to_string()])
     }
 
     /// Identifies the secret without revealing it. Hashes of different secrets cannot be compared.
@@ -143,6 +147,41 @@ impl SuppressionList {
             changes.extend(current.map(|address| state(address, statement(&UNREADABLE, action.clone(), &stated))));
         }
         self.write(changes).await.map(drop)
+    }
+
+    /// Remembers where the messages of a customer went who is about to be erased, because a provider's report need not
+    /// name its recipient.
+    pub async fn link_messages(&self, messages: Vec<(SendId, CanonicalAddress)>) -> Result<(), SuppressionError> {
+        if messages.is_empty() || !self.has_authors() {
+            return Ok(());
+        }
+        let hasher = self.hasher()?;
+        let link = |(send, address): (SendId, CanonicalAddress)| {
+            rows::erased_message_write(hasher.message(send), hasher.address(address.kind, &address.text)).into()
+        };
+        self.write(messages.into_iter().map(link).collect()).await.map(drop)
+    }
+
+    /// Applies a report to the address that [`Self::link_messages`] has stored. Returns whether there is one.
+    pub async fn report_on_linked_message(
+        &self,
+        send: SendId,
+        action: SuppressionAction,
+        at: Option<Timestamp>,
+    ) -> Result<bool, SuppressionError> {
+        self.catch_up().await?;
+        let address = self.read(move |records, hasher| rows::erased_message_address(records, hasher.message(send)));
+        let Some(key) = address.await? else { return Ok(false) };
+        let statement = SuppressionStatement {
+            address: UNREADABLE,
+            action,
+            at,
+            id: format!("message {send}"),
+            by: "report".to_owned(),
+            detail: String::new(),
+        };
+        self.write(vec![SuppressionChange::State { key, national: None, statement }]).await?;
+        Ok(true)
     }
 
     /// Adds entries without an author after an erasure, for each address that the customer had at that time.

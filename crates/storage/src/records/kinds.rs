@@ -129,6 +129,8 @@ kinds! {
     CopiedShard = 0x53,
     /// The opt-outs of a customer id, in the suppression list.
     OwnOptOuts = 0x54,
+    /// The address to which a message of an erased customer went, in the suppression list.
+    ErasedMessage = 0x55,
     /// The restore of the cluster, in the system group.
     Restoration = 0x58,
     /// The schedule and progress of scrubs, in the system group.
@@ -414,7 +416,7 @@ impl RowKind {
                 ExportHandling::Included,
                 ErasureHandling::Concealed,
             ),
-            Self::NationalNumber | Self::OwnOptOuts | Self::KeyHolderTag | Self::BroadcastClaims => {
+            Self::NationalNumber | Self::OwnOptOuts | Self::ErasedMessage | Self::KeyHolderTag | Self::BroadcastClaims => {
                 personal(BackupInclusion::List, MergeHandling::Kept, ExportHandling::Redundant, ErasureHandling::Hashed)
             }
             Self::TokenOwner => {
@@ -533,6 +535,7 @@ impl RowKind {
             | Self::TokenOwner
             | Self::CopiedShard
             | Self::OwnOptOuts
+            | Self::ErasedMessage
             | Self::Restoration
             | Self::Scrubs
             | Self::MergeSettings

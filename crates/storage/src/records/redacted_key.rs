@@ -89,6 +89,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::ListGroup
         | RowKind::Suppression
         | RowKind::NationalNumber
+        | RowKind::ErasedMessage
         | RowKind::TokenOwner
         | RowKind::CopiedShard
         | RowKind::OwnOptOuts

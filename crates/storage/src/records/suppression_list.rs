@@ -2,7 +2,7 @@
 //! defines its rows, the changes that nodes send to the leader of its Raft group, and that group's record in the system
 //! group (the Raft group for cluster-wide state).
 //!
-//! Keys: kinds 0x50 to 0x54, with 16-byte keyed hashes in place of addresses, tokens and customer ids. Values: layout
+//! Keys: kinds 0x50 to 0x55, with 16-byte keyed hashes in place of addresses, tokens and ids. Values: layout
 //! version 1, or up to 5 for the record of an address or an id. A record is never removed, because an older opt-out may
 //! arrive late. The row of a token is removed when its provider reports it as invalid, or when it is old and its owner
 //! no longer has it.
@@ -193,9 +193,9 @@ pub fn unlisted_opt_outs_write(has_any: bool) -> RowWrite {
 
 /// Returns the key ranges of the list that a backup contains. Among the markers from [`copied_write`], it includes only
 /// the one for all shards.
-pub fn backed_up_rows() -> [KeyRange; 2] {
+pub fn backed_up_rows() -> [KeyRange; 3] {
     let of_addresses = KeyRange::between(key::prefix(RowKind::Suppression), copied_write(Some(ShardId(0))).key);
-    [of_addresses, KeyRange::prefix(key::prefix(RowKind::OwnOptOuts))]
+    [of_addresses, KeyRange::prefix(key::prefix(RowKind::OwnOptOuts)), KeyRange::prefix(key::prefix(RowKind::ErasedMessage))]
 }
 
 /// Returns [`backed_up_rows`] and the other backed-up key ranges of the list's Raft group.
@@ -252,6 +252,16 @@ pub fn deletions_after_rekeying(records: &dyn Records) -> Result<Vec<RowWrite>, 
 pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<Vec<ListKey>, ReadRowError> {
     let rows = records.range(KeyRange::prefix(key_of(RowKind::NationalNumber, &[national])));
     rows.map(|row| Ok(last_hash(&row?.key)?)).collect()
+}
+
+/// Returns the write that links a message of an erased customer to the address that it went to.
+pub fn erased_message_write(message: ListKey, address: ListKey) -> RowWrite {
+    write(key_of(RowKind::ErasedMessage, &[message]), &address)
+}
+
+/// Reads the address that [`erased_message_write`] has stored.
+pub fn erased_message_address(records: &dyn Records, message: ListKey) -> Result<Option<ListKey>, ReadRowError> {
+    get(records, &key_of(RowKind::ErasedMessage, &[message]))
 }
 
 /// Reads the latest registration of a token.

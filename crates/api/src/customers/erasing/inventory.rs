@@ -6,6 +6,7 @@ use baton_customer::{Customer, HistoryInput, RenderInputs, opt_outs_in, token_in
 use baton_journey::definitions::Definitions;
 use baton_model::erasure::{ErasureId, RetainedState, Tombstone};
 use baton_model::event::EventKind;
+use baton_model::ids::SendId;
 use baton_model::profile::Profile;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
@@ -40,6 +41,10 @@ pub(super) struct ErasureInventory {
     pub addresses: Vec<(ChannelKind, String)>,
     /// The newest address, by the position of its channel.
     pub current: BTreeMap<usize, (ChannelKind, String)>,
+    /// The stored messages, each with its recipient.
+    pub messages: Vec<(SendId, (ChannelKind, String))>,
+    /// Whether the customer has other ids, under which some of the messages may have been sent.
+    pub has_aliases: bool,
     /// The opt-outs among the stored events.
     pub opt_outs: RetainedState,
     pub response: pb::EraseCustomerResponse,
@@ -99,6 +104,7 @@ impl ErasureInventory {
         let profile = sections.identity.handover().map_or(sections.profile, |state| &state.profile);
         self.profile = profile.clone();
         self.has_customer = true;
+        self.has_aliases = !sections.identity.aliases.is_empty();
         self.current = self.collect_addresses(channels, profile.traits.clone(), &EncodedFields::default());
         for token in profile.devices.keys() {
             self.add(ChannelKind::Push, token);
@@ -116,7 +122,7 @@ impl ErasureInventory {
             let sections = known.sections();
             for send in sections.identity.handover().map_or(sections.ledger, |state| &state.ledger).sends().iter() {
                 if let Some(rendered) = render_inputs(records, customer, send.id)? {
-                    self.add_recipients(&rendered);
+                    self.add_recipients(send.id, &rendered);
                 }
             }
         }
@@ -171,9 +177,10 @@ impl ErasureInventory {
     }
 
     /// Adds the recipient of a message, and the values from which its copies can have been rendered.
-    fn add_recipients(&mut self, rendered: &RenderInputs) {
+    fn add_recipients(&mut self, send: SendId, rendered: &RenderInputs) {
         if let Some(kind) = rendered.channel_kind.filter(|_| !rendered.address.is_empty()) {
             self.add(kind.suppression_kind(), &rendered.address);
+            self.messages.push((send, (kind.suppression_kind(), rendered.address.clone())));
         }
         let properties = rendered.event.as_ref().map_or_default(|event| event.properties.to_fields());
         for fields in [&rendered.traits, &rendered.vars, &rendered.captured, &properties] {

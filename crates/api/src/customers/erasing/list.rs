@@ -39,6 +39,17 @@ impl CustomerService {
         Ok(self.list.list_concealed_opt_outs(StatingCustomer::new(id.clone(), &found.profile)).await?)
     }
 
+    /// Links the stored messages to their addresses, where the tombstone of the id that sent them may not lead there.
+    pub(super) async fn link_messages(&self, found: &ErasureInventory) -> Result<(), ClusterError> {
+        let country = found.profile.trusted().traits;
+        let is_current = |address| found.current.values().any(|current| current == address);
+        let messages = found.messages.iter().filter(|(_, address)| found.has_aliases || !is_current(address));
+        let links = messages.filter_map(|(send, (kind, written))| {
+            Some((*send, self.list.destination(*kind, written, &country)?.address))
+        });
+        Ok(self.list.link_messages(links.collect()).await?)
+    }
+
     /// The keys of the customer's current addresses, and of all their others that are listed.
     pub(super) async fn hashed_addresses(&self, found: &ErasureInventory) -> Result<Vec<HashedAddress>, ClusterError> {
         let country = found.profile.trusted().traits;
