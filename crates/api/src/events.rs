@@ -27,6 +27,7 @@ use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventP
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_rpc::forward::Forwarder;
 use baton_telemetry::{Bound, Metrics};
+use baton_wire::pb::admin::v1::RestoreWait;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::shards::LocalShards;
@@ -80,8 +81,10 @@ impl EventIngester for LocalEvents {
             let refused = EventOutcome::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_RETRY_AFTER };
             return futures::future::ready(vec![refused; count]).boxed();
         }
-        if self.guard.restore_wait().is_some() {
-            let refused = EventOutcome::Retry { reason: RetryReason::NoDocuments, after: Duration::from_secs(1) };
+        if let Some(wait) = self.guard.restore_wait() {
+            let reason =
+                if wait == RestoreWait::Replaced { RetryReason::ClusterReplaced } else { RetryReason::NoDocuments };
+            let refused = EventOutcome::Retry { reason, after: Duration::from_secs(1) };
             return futures::future::ready(vec![refused; count]).boxed();
         }
         let embedded = self.customers_to_embed(&events);

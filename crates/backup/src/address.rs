@@ -4,7 +4,10 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use jiff::Timestamp;
 use object_store::path::Path;
+
+use crate::{archive, series};
 
 /// A local directory, or a path in an S3 bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +49,32 @@ impl StoreAddress {
         match self {
             Self::Directory(directory) => Self::Directory(std::path::absolute(&directory).unwrap_or(directory)),
             bucket @ Self::Bucket { .. } => bucket,
+        }
+    }
+
+    /// The location that contains this backup or archive. Any other address is taken to be a location itself.
+    pub(crate) fn location(self) -> Self {
+        if self.time_in_name().is_none() && archive::name_in(&self.to_string()).is_none() {
+            return self;
+        }
+        match self.absolute() {
+            Self::Directory(directory) => Self::Directory(directory.parent().unwrap_or(&directory).to_owned()),
+            Self::Bucket { bucket, path } => {
+                Self::Bucket { bucket, path: path.parts().take(path.parts().count().saturating_sub(1)).collect() }
+            }
+        }
+    }
+
+    /// The time after which a backup in a series is named.
+    pub(crate) fn time_in_name(&self) -> Option<Timestamp> {
+        series::parse_name(self.to_string().trim_end_matches('/').rsplit('/').next()?)
+    }
+
+    /// The path of a local file, if the address is not that of a directory or a bucket.
+    pub(crate) fn as_file(&self) -> Option<&std::path::Path> {
+        match self {
+            Self::Directory(file) if !file.is_dir() => Some(file),
+            _ => None,
         }
     }
 }

@@ -6,16 +6,21 @@
 //!   base/ROUND-GROUP-RANDOM.rows       all rows of a group, from some instant after that round
 //!   log/THOUSAND/ROUND-RANDOM.rows     the changes of the groups that one node read in that round
 //!   log/THOUSAND/ROUND.json            the manifest of the round
+//!   heartbeat.json                     when the cluster last showed that it is running
+//!   successor-EPOCH.json               a cluster that has replaced this one
+//!   expired                            the successor has deleted the data
 //! ```
 //!
-//! No file is ever replaced, and a file counts only if a manifest names it.
+//! Only the heartbeat is ever replaced, and a file of rows counts only if a manifest names it.
 
+mod audit;
 mod changes;
 mod contents;
 mod inspection;
 mod plan;
 mod round;
-mod rows;
+pub(crate) mod rows;
+mod succession;
 #[cfg(test)]
 mod tests;
 
@@ -25,16 +30,16 @@ use baton_placement::observed::RaftGroup;
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
 
-pub use self::contents::ArchiveContents;
+pub use self::audit::ArchiveAudit;
+pub(crate) use self::contents::ArchiveContents;
 pub use self::inspection::ArchiveInspection;
 pub use self::plan::RestorePlan;
 pub use self::round::{
     ArchiveBase, ArchiveLog, ArchiveRound, ArchiveSchedule, ArchivedGroup, ArchivedPosition, RoundReport,
 };
-pub use baton_storage::records::supplement::OptOutReplay;
-
-pub use self::rows::{LogPiece, PIECE_BYTES, link_key_in, only_opt_outs, only_suppression_list, visit_rows};
-use crate::{AgeRecipients, BackupError, PartWriter, StoreDirectory, series};
+pub use self::rows::{LogPiece, PIECE_BYTES};
+pub use self::succession::Successor;
+use crate::{AgeRecipients, BackupError, BackupErrorKind, PartWriter, StoreDirectory, series};
 
 const PREFIX: &str = "archive-";
 const SYSTEM_GROUP: u32 = RaftGroup::System.number();
@@ -71,7 +76,8 @@ impl ClusterArchive {
     /// Returns the archive at `location`, or the archives in it, newest first.
     pub(crate) async fn all_in(location: &StoreDirectory) -> Result<Vec<Self>, BackupError> {
         let names: BTreeSet<String> = location.subdirectories().await?.into_iter().collect();
-        if names.contains("log") && names.contains("base") {
+        let has_data = names.contains("log") && names.contains("base");
+        if has_data || name_in(&location.address().to_string()).is_some() {
             return Ok(vec![Self { location: location.clone() }]);
         }
         Ok(names
@@ -80,6 +86,12 @@ impl ClusterArchive {
             .filter(|name| name.starts_with(PREFIX))
             .map(|name| Self { location: location.subdirectory(name) })
             .collect())
+    }
+
+    /// Its name according to one of its rounds, which still holds if the directory has been renamed.
+    pub(crate) fn name(&self, round: &ArchiveRound) -> String {
+        let address = self.location.address().to_string();
+        if round.number > 0 { round.archive.clone() } else { name_in(&address).unwrap_or_default().to_owned() }
     }
 
     /// Begins a file of changes.
@@ -142,8 +154,9 @@ impl ClusterArchive {
     /// The newest intact manifest, or the default if there is none.
     pub async fn newest_round(&self) -> Result<ArchiveRound, BackupError> {
         for number in (1..=self.newest_number().await?).rev().take(DAMAGED_ROUNDS_MAX) {
-            if let Ok(round) = self.round(number).await {
-                return Ok(round);
+            match self.round(number).await {
+                Err(error) if error.kind == BackupErrorKind::Damaged => {}
+                round => return round,
             }
         }
         Ok(ArchiveRound::default())
@@ -167,6 +180,13 @@ impl ClusterArchive {
         let names: BTreeSet<String> = log.subdirectories().await?.into_iter().collect();
         Ok(names.iter().filter_map(|name| Some((number_of(name)?, log.subdirectory(name)))).collect())
     }
+}
+
+/// Returns the name of the archive at an address, or `None` for the address of a location.
+pub fn name_in(address: &str) -> Option<&str> {
+    let name = address.trim_end_matches('/').rsplit('/').next()?;
+    let (time, _random) = name.strip_prefix(PREFIX)?.rsplit_once('-')?;
+    series::parse_name(time).map(|_| name)
 }
 
 async fn remove_before(directory: &StoreDirectory, round: u64) -> Result<(), BackupError> {

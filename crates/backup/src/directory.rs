@@ -1,5 +1,6 @@
 //! A directory of files, on the local disk or in a bucket.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt;
 use std::sync::Arc;
@@ -171,8 +172,7 @@ impl StoreDirectory {
         if self.size(name).await?.is_some() {
             return Ok(false);
         }
-        self.store.put(&self.file(name)?, bytes.into()).await.map_err(|error| self.file_error(name, &error))?;
-        Ok(true)
+        self.replace(name, bytes.into()).await.map(|()| true)
     }
 
     /// The size of a file, if it exists.
@@ -223,10 +223,19 @@ impl StoreDirectory {
 
     /// Writes the manifest, which completes the backup.
     pub async fn write_manifest(&self, manifest: &BackupManifest) -> Result<(), BackupError> {
-        let text = crate::manifest::to_text(manifest);
-        let written = self.store.put(&self.file(MANIFEST)?, text.into()).await;
-        written.map_err(|error| self.file_error(MANIFEST, &error))?;
-        Ok(())
+        self.replace(MANIFEST, crate::manifest::to_text(manifest).into()).await
+    }
+
+    /// Writes a whole file, whether or not it exists.
+    pub(crate) async fn replace(&self, name: &str, bytes: Vec<u8>) -> Result<(), BackupError> {
+        self.store.put(&self.file(name)?, bytes.into()).await.map(drop).map_err(|error| self.file_error(name, &error))
+    }
+
+    /// The size of each file below the directory, by its relative path.
+    pub(crate) async fn sizes(&self) -> Result<BTreeMap<String, u64>, BackupError> {
+        let relative = |file: &Path| file.prefix_match(&self.path).into_iter().flatten().collect::<Path>().to_string();
+        let files = self.store.list(Some(&self.path)).map_ok(|file| (relative(&file.location), file.size));
+        files.try_collect().await.map_err(|error| self.directory_error(&error))
     }
 
     pub(crate) fn upload(&self, name: &str) -> Result<BufWriter, BackupError> {

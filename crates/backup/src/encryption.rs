@@ -8,12 +8,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use age::stream::StreamWriter;
-use age::{DecryptError, Decryptor, Encryptor, IdentityFile};
+use age::{DecryptError, Decryptor, Encryptor};
 use bytes::Bytes;
 use futures::stream::{self, LocalBoxStream};
 use futures::{AsyncReadExt, StreamExt, TryStreamExt};
 
-use crate::{BackupError, BackupErrorKind, StoreAddress};
+use crate::{BackupError, BackupErrorKind, BackupFile, StoreAddress, StoreDirectory};
 
 /// How much is decrypted at a time: one chunk of age.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -128,6 +128,33 @@ fn encryption_error(error: &io::Error) -> BackupError {
     BackupError::new(BackupErrorKind::Failed, format!("the backup cannot be encrypted: {error}"), "")
 }
 
+/// The file with the secret keys that decrypt backups, if the operator has named one.
+#[derive(Debug, Clone, Default)]
+pub struct IdentityFile(pub Option<std::path::PathBuf>);
+
+impl IdentityFile {
+    /// Reads the keys if any of the `samples` is encrypted, and checks that they decrypt each.
+    pub async fn open(
+        &self,
+        location: &StoreDirectory,
+        samples: impl IntoIterator<Item = BackupFile>,
+    ) -> Result<AgeIdentities, BackupError> {
+        let encrypted: Vec<_> = samples.into_iter().filter(|file| file.plain_bytes.is_some()).collect();
+        if encrypted.is_empty() {
+            return Ok(AgeIdentities::default());
+        }
+        let Some(path) = &self.0 else {
+            let message = format!("{} is encrypted", location.address());
+            return Err(BackupError::usage(message, "pass the age identity file with --identity FILE"));
+        };
+        let identities = AgeIdentities::read(path)?;
+        for file in encrypted {
+            location.pieces(vec![file], &identities).try_next().await?;
+        }
+        Ok(identities)
+    }
+}
+
 /// The secret keys that decrypt a backup; none by default.
 #[derive(Default)]
 pub struct AgeIdentities(Vec<Box<dyn age::Identity + Send + Sync>>);
@@ -141,7 +168,7 @@ impl AgeIdentities {
             return Err(invalid());
         }
         let text = baton_text::read_file(path).map_err(|error| BackupError::file(path, &error))?;
-        let file = IdentityFile::from_buffer(text.as_bytes()).map_err(|_| invalid())?;
+        let file = age::IdentityFile::from_buffer(text.as_bytes()).map_err(|_| invalid())?;
         Ok(Self(file.into_identities().map_err(|_| invalid())?))
     }
 

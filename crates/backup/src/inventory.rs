@@ -3,12 +3,9 @@
 
 use futures::future::try_join_all;
 
-use crate::archive::{ArchiveRound, ClusterArchive};
-use crate::series::{self, SeriesEntry};
+use crate::archive::{ArchiveRound, ClusterArchive, Successor};
+use crate::series::{self, ITSELF, SeriesEntry};
 use crate::{BackupError, BackupErrorKind, BackupManifest, CompleteBackup, StoreDirectory};
-
-/// The name of a backup that is the location itself.
-const ITSELF: &str = ".";
 
 /// What a location contains, or is.
 pub struct Inventory {
@@ -26,6 +23,10 @@ pub struct ArchiveHead {
     pub archive: ClusterArchive,
     /// Has no `restorable_time` if the archive is incomplete.
     pub round: ArchiveRound,
+    /// The clusters that have replaced its own.
+    pub successors: Vec<Successor>,
+    /// Whether a successor has deleted its data.
+    pub is_expired: bool,
 }
 
 impl Inventory {
@@ -70,28 +71,42 @@ impl Inventory {
     /// The archives that no other one replaces, newest first.
     pub fn current_archives(&self) -> Vec<&ArchiveHead> {
         let is_replaced = |head: &ArchiveHead| self.archives.iter().any(|other| other.replaces(head));
-        self.archives.iter().filter(|head| !is_replaced(head)).collect()
+        self.archives.iter().filter(|head| !head.is_expired && !is_replaced(head)).collect()
     }
 
     /// The error for a location with neither a complete backup nor an archive.
     pub fn empty_error(&self) -> BackupError {
-        series::no_backup_error(&self.location)
+        let successor = self.archives.iter().filter(|head| head.is_expired).find_map(|head| head.successors.last());
+        let Some(Successor { cluster, archive, .. }) = successor else {
+            return series::no_backup_error(&self.location);
+        };
+        let message =
+            format!("the archive in {} has expired, because cluster {cluster} replaced it", self.location.address());
+        let advice = format!("use {}", archive.as_deref().unwrap_or("a backup of that cluster"));
+        BackupError::new(BackupErrorKind::NotFound, message, advice)
     }
 }
 
 impl ArchiveHead {
     /// Returns the archive at `location`, or the archives in it, newest first.
     pub async fn all_in(location: &StoreDirectory) -> Result<Vec<Self>, BackupError> {
-        let read = |archive: ClusterArchive| async move { Ok(Self { round: archive.newest_round().await?, archive }) };
-        try_join_all(ClusterArchive::all_in(location).await?.into_iter().map(read)).await
+        try_join_all(ClusterArchive::all_in(location).await?.into_iter().map(Self::read)).await
     }
 
-    /// A complete archive replaces a predecessor that has not grown since, and a successor that is still incomplete.
+    /// Reads the newest manifest and the marks of an archive.
+    pub async fn read(archive: ClusterArchive) -> Result<Self, BackupError> {
+        let is_expired = archive.is_expired().await?;
+        let round = if is_expired { ArchiveRound::default() } else { archive.newest_round().await? };
+        Ok(Self { round, successors: archive.successors().await?, is_expired, archive })
+    }
+
+    /// A complete archive replaces a predecessor that is marked or has not grown since, and a successor that is still
+    /// incomplete.
     fn replaces(&self, other: &Self) -> bool {
-        let has_all_of_it =
-            self.round.predecessors.get(&other.round.archive).is_some_and(|last| other.round.number <= *last);
+        let last = self.round.predecessors.get(&other.round.archive);
+        let continues_it = last.is_some_and(|last| other.round.number <= *last || !other.successors.is_empty());
         let is_unfinished_successor =
             other.round.restorable_time.is_none() && other.round.predecessors.contains_key(&self.round.archive);
-        self.round.restorable_time.is_some() && (has_all_of_it || is_unfinished_successor)
+        self.round.restorable_time.is_some() && (continues_it || is_unfinished_successor)
     }
 }

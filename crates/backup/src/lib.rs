@@ -7,6 +7,7 @@
 //! * A [`series`] is many self-contained backups in one location.
 //! * An [`archive`] is a backup that a cluster writes continuously.
 //! * An [`Inventory`] lists both, and finds the current ones.
+//! * A [`restore`] reads one of them, and the opt-outs of all that are related to it.
 
 mod address;
 pub mod archive;
@@ -18,6 +19,7 @@ mod inventory;
 mod manifest;
 mod part_file;
 mod profile;
+pub mod restore;
 mod s3;
 pub mod series;
 mod settings;
@@ -25,7 +27,7 @@ mod store_error;
 
 pub use address::{StoreAddress, StoreAddressError};
 pub use directory::StoreDirectory;
-pub use encryption::{AgeIdentities, AgeRecipients};
+pub use encryption::{AgeIdentities, AgeRecipients, IdentityFile};
 pub use error::{BackupError, BackupErrorKind};
 pub use inventory::{ArchiveHead, Inventory};
 pub use manifest::{BackupManifest, BackupPart, ManifestError};

@@ -34,6 +34,15 @@ pub struct BackupManifest {
     pub id: String,
     /// The id of the cluster that was backed up.
     pub cluster: String,
+    /// The id of the first cluster in its chain of restores, if it was restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lineage: Option<String>,
+    /// The address of its archive, or of the archive's location while that was incomplete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<String>,
+    /// Whether the cluster was a rehearsal, whose changes no other restore must take over.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rehearsal: bool,
     /// How many shards it has.
     pub shard_count: u32,
     /// Their ids, if a shard was ever split.
@@ -57,7 +66,7 @@ pub struct BackupManifest {
     pub lost: Vec<u32>,
     /// The shards that are not lost, and then the documents, in the order in which they are restored.
     pub parts: Vec<BackupPart>,
-    /// The API keys and browser keys. They are not among the parts, because not every restore brings them.
+    /// The API keys and browser keys. They are not among the parts, because a backup may omit them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys: Option<BackupPart>,
     /// All erasures up to the end of the backup, for restoring an older one. A cluster without any has no such file.
@@ -147,6 +156,9 @@ impl BackupManifest {
             format: FORMAT,
             id,
             cluster: cluster.id.clone(),
+            lineage: Some(cluster.lineage.clone()).filter(|id| !id.is_empty()),
+            archive: baton_wire::catch_up::archive_reference(cluster),
+            is_rehearsal: cluster.restore_source.as_ref().is_some_and(|source| source.rehearsal),
             shard_count,
             shard_ids: Vec::new(),
             rows_format: cluster.format,
@@ -204,6 +216,11 @@ impl BackupManifest {
             self.parts.iter().partition(|part| part.shard.is_some());
         documents.iter().all(|part| part.definitions_version == 0)
             && (shards.iter().any(|part| part.definitions_version > 0) || !shards.iter().any(|part| part.has_rows()))
+    }
+
+    /// When it was taken or, if that is not recorded, the time of its newest data.
+    pub fn taken_at(&self) -> Timestamp {
+        self.time.or(self.parts.iter().map(|part| part.at).max()).unwrap_or_default()
     }
 
     /// The newest version of the documents in the backup.

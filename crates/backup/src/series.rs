@@ -6,12 +6,15 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{BackupManifest, StoreAddress, StoreDirectory};
+use super::{BackupManifest, StoreDirectory};
 use crate::{BackupError, BackupErrorKind};
 
 /// The format of directory names: UTC, without characters that are special to file systems or shells. Names sort by
 /// time.
 pub(crate) const NAME_FORMAT: &str = "%Y-%m-%dT%H-%M-%SZ";
+
+/// The name of a backup that is the location itself.
+pub(crate) const ITSELF: &str = ".";
 
 /// How many manifests are read at a time.
 const READS_AT_ONCE: usize = 8;
@@ -138,26 +141,19 @@ pub async fn delete_older(
     Ok(older)
 }
 
-/// Returns the address of the series that a backup belongs to; `None` unless the backup is named by its time.
-pub fn parent(backup: &StoreAddress) -> Option<StoreAddress> {
-    let is_member = |name: &str| DateTime::strptime(NAME_FORMAT, name).is_ok();
-    match backup {
-        StoreAddress::Directory(directory) => {
-            let directory = std::path::absolute(directory).ok()?;
-            is_member(directory.file_name()?.to_str()?)
-                .then_some(StoreAddress::Directory(directory.parent()?.to_owned()))
-        }
-        StoreAddress::Bucket { bucket, path } => {
-            let mut parts: Vec<_> = path.parts().collect();
-            is_member(parts.pop()?.as_ref())
-                .then(|| StoreAddress::Bucket { bucket: bucket.clone(), path: parts.into_iter().collect() })
-        }
-    }
+/// Returns the directory of the backup with this name.
+pub(crate) fn member(location: &StoreDirectory, name: &str) -> StoreDirectory {
+    if name == ITSELF { location.clone() } else { location.subdirectory(name) }
+}
+
+/// Returns the time that a name in [`NAME_FORMAT`] states.
+pub(crate) fn parse_name(name: &str) -> Option<Timestamp> {
+    TimeZone::UTC.to_timestamp(DateTime::strptime(NAME_FORMAT, name).ok()?).ok()
 }
 
 async fn names(location: &StoreDirectory) -> Result<Vec<String>, BackupError> {
     let mut names = location.subdirectories().await?;
-    names.retain(|name| DateTime::strptime(NAME_FORMAT, name).is_ok());
+    names.retain(|name| parse_name(name).is_some());
     names.sort_unstable_by(|one, other| other.cmp(one));
     Ok(names)
 }

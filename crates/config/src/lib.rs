@@ -111,8 +111,10 @@ pub struct ClusterConfig {
     pub seeds: Vec<String>,
     /// The first seed initialises a cluster with `join_token` when all seeds have empty disks. `id` is then optional.
     pub bootstrap: bool,
-    /// Until the cluster has documents, callers are asked to try again, and a restore waits for its release.
-    pub await_restore: bool,
+    /// Whether the cluster is one of `baton dev`, which replaces no other and so takes events before it has documents.
+    /// It is not a configuration key.
+    #[serde(skip)]
+    pub is_temporary: bool,
     /// The number of shards with which the cluster is initialised, from 1 to 4,096. This value never changes
     /// afterwards.
     pub shard_count: u32,
@@ -146,7 +148,7 @@ impl Default for ClusterConfig {
             join_token: None,
             seeds: Vec::new(),
             bootstrap: false,
-            await_restore: false,
+            is_temporary: false,
             shard_count: 12,
             fallback_zone: "UTC".to_owned(),
             trigger_max_age_hours: 24,

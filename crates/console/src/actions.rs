@@ -427,7 +427,6 @@ async fn set_kill_switch(visitor: &ConsoleVisitor, form: &PageUrl, off: bool) ->
         by: visitor.name.clone(),
         scope,
         off,
-        drop_before: None,
         reason: form.get_owned("reason"),
         duration_ms: duration_ms(form),
     };

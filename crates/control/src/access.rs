@@ -96,7 +96,7 @@ impl NodeGatekeeper {
         self.restore_gate.get_or_init(|| RestoreGate::new(system, config));
     }
 
-    /// Why the cluster is waiting for its restore, if it is.
+    /// Why the cluster asks its callers to try again, if it does.
     pub fn restore_wait(&self) -> Option<RestoreWait> {
         self.restore_gate.get()?.reason()
     }
@@ -182,9 +182,9 @@ impl NodeGatekeeper {
 
 impl Gatekeeper for NodeGatekeeper {
     fn admit(&self, call: &IncomingCall) -> Result<Principal, AccessError> {
-        let awaits_restore = self.awaits_restore();
-        if awaits_restore && methods::waits_for_restore(call.method.path) {
-            return Err(AccessError::AwaitingRestore);
+        let refusal = self.restore_refusal();
+        if let Some(refusal) = refusal.clone().filter(|_| methods::waits_for_restore(call.method.path)) {
+            return Err(refusal);
         }
         if let Some(person) = &call.person {
             return person.admit(call.method.requirement, call.transport, self.is_secured());
@@ -194,8 +194,11 @@ impl Gatekeeper for NodeGatekeeper {
         match (&admitted, call.from) {
             (Ok(principal), _) => self.usage().record_call(call, principal, attempt.now),
             // A service would give up, although the restore may bring its key. An operator needs the true reason.
-            (Err(AccessError::UnknownKey), _) if awaits_restore && call.method.path.starts_with("/baton.v1.") => {
-                return Err(AccessError::AwaitingRestore);
+            (Err(AccessError::UnknownKey), _)
+                if let Some(refusal) = refusal
+                    && call.method.path.starts_with("/baton.v1.") =>
+            {
+                return Err(refusal);
             }
             (Err(AccessError::UnknownKey), Some(caller)) => {
                 tracing::warn!(%caller, "rejected a call with an unknown API key");
@@ -223,8 +226,9 @@ impl Gatekeeper for NodeGatekeeper {
         self.is_secured.load(Ordering::Relaxed) || self.topology().keyring.is_secured
     }
 
-    fn awaits_restore(&self) -> bool {
-        self.restore_wait().is_some()
+    fn restore_refusal(&self) -> Option<AccessError> {
+        let is_replaced = self.restore_wait()? == RestoreWait::Replaced;
+        Some(if is_replaced { AccessError::Replaced } else { AccessError::AwaitingRestore })
     }
 
     fn allows_origin(&self, origin: &str) -> bool {

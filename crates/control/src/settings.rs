@@ -20,6 +20,7 @@ use baton_storage::records::ClusterRecord;
 use jiff::SignedDuration;
 
 use crate::system::SystemGroup;
+use crate::system::fencing::ArchiveCheck;
 use crate::system::topology::Topology;
 
 /// A shard's handle to its current decision settings.
@@ -49,6 +50,7 @@ pub(crate) fn decision_settings(
         catch_up: restoration.and_then(|restoration| restoration.catch_up),
         unadopted_version: topology.restore_source.unadopted_version,
         continued_journeys: topology.restore_source.continued_journeys.clone(),
+        awaits_archive: topology.archive_check == ArchiveCheck::Pending,
         capabilities: capabilities.clone(),
         default_country: default_country.map(str::to_owned),
         merge: topology.merge.clone(),
@@ -122,7 +124,9 @@ impl SettingsUpdater {
 
     fn build(&self, topology: &Topology, shard: ShardId) -> Arc<DecisionSettings> {
         let mut settings = decision_settings(topology, &self.capabilities, self.default_country.as_deref());
-        if let Some(rebuild) = topology.rebuilds.get(&shard) {
+        // A cluster that is behind its archive begins a catch-up after any earlier rebuild.
+        let since = settings.catch_up.map(|catch_up| catch_up.since);
+        if let Some(rebuild) = topology.rebuilds.get(&shard).filter(|rebuild| Some(rebuild.catch_up.since) >= since) {
             settings.catch_up = Some(rebuild.catch_up);
             settings.continued_journeys.clear();
         }
@@ -145,6 +149,7 @@ fn affects_decisions(before: &Topology, after: &Topology) -> bool {
         || before.kill_switches != after.kill_switches
         || before.restoration != after.restoration
         || before.restore_source != after.restore_source
+        || before.archive_check != after.archive_check
         || before.merge != after.merge
         || before.rebuilds != after.rebuilds
 }

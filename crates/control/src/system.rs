@@ -5,6 +5,7 @@
 
 mod addresses;
 pub mod audit;
+pub mod fencing;
 pub mod initialisation;
 pub(crate) mod joining;
 pub mod observing;

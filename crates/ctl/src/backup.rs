@@ -2,8 +2,7 @@
 
 use std::path::PathBuf;
 
-use baton_backup::{AgeIdentities, BackupError, BackupErrorKind, BackupFile, S3Config, StoreDirectory};
-use futures::TryStreamExt;
+use baton_backup::{BackupError, BackupErrorKind, IdentityFile, S3Config};
 
 use crate::{CliError, CliExit, ProcessEnv};
 
@@ -42,27 +41,8 @@ impl IdentityArgs {
         self.identity.is_some()
     }
 
-    /// Reads the age identities (secret keys), and checks that they decrypt each file in `samples`.
-    pub(crate) async fn open(
-        &self,
-        location: &StoreDirectory,
-        samples: impl IntoIterator<Item = BackupFile>,
-    ) -> Result<AgeIdentities, CliError> {
-        let encrypted: Vec<_> = samples.into_iter().filter(|file| file.plain_bytes.is_some()).collect();
-        if encrypted.is_empty() {
-            return Ok(AgeIdentities::default());
-        }
-        let Some(path) = &self.identity else {
-            return Err(CliError::usage(
-                format!("{} is encrypted", location.address()),
-                "pass the age identity file with --identity FILE",
-            ));
-        };
-        let identities = AgeIdentities::read(path)?;
-        for file in encrypted {
-            location.pieces(vec![file], &identities).try_next().await?;
-        }
-        Ok(identities)
+    pub(crate) fn file(&self) -> IdentityFile {
+        IdentityFile(self.identity.clone())
     }
 }
 

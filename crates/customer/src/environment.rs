@@ -65,6 +65,8 @@ pub struct DecisionSettings {
     pub unadopted_version: DefinitionsVersion,
     /// The journeys whose messages a catch-up sends even if the lost cluster may have sent them.
     pub continued_journeys: Vec<JourneyId>,
+    /// Whether shards must not begin to decide, because the cluster may still find that it is behind its archive.
+    pub awaits_archive: bool,
     /// The catch-up, which decides stored events and overdue timers after a restore, if there was one.
     pub catch_up: Option<CatchUpPhase>,
     /// The kill switches in the restored backup, each ending with the restore at the latest. They apply only to the
@@ -102,6 +104,7 @@ impl Default for DecisionSettings {
             releases: Vec::new(),
             unadopted_version: DefinitionsVersion(0),
             continued_journeys: Vec::new(),
+            awaits_archive: false,
             catch_up: None,
             backed_up_kill_switches: Vec::new(),
             capabilities: Capabilities::default(),

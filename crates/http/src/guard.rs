@@ -67,16 +67,14 @@ pub(crate) async fn guard(
     }
 }
 
-/// Asks every caller of the public listener to try again while the cluster is waiting for its restore.
+/// Asks every caller of the public listener to try again while the cluster waits for its restore, or was replaced.
 pub(crate) async fn restore_gate(
     State(gatekeeper): State<Arc<dyn Gatekeeper>>,
     request: Request,
     next: Next,
 ) -> Response {
-    if !gatekeeper.awaits_restore() {
-        return next.run(request).await;
-    }
-    gatekeeper.count_refusal(AccessError::AwaitingRestore.reason());
+    let Some(refusal) = gatekeeper.restore_refusal() else { return next.run(request).await };
+    gatekeeper.count_refusal(refusal.reason());
     // Recipients read this too.
     let text = "This service is temporarily unavailable, and nothing was changed. Please try again later.\n";
     (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "10"), (CACHE_CONTROL, "no-store")], text).into_response()
@@ -113,9 +111,11 @@ pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
         | AccessError::SecretInPage(_) => StatusCode::FORBIDDEN,
         AccessError::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
         AccessError::Slow => StatusCode::REQUEST_TIMEOUT,
-        AccessError::StaleKeyring | AccessError::AwaitingRestore | AccessError::Connections | AccessError::Streams => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
+        AccessError::StaleKeyring
+        | AccessError::AwaitingRestore
+        | AccessError::Replaced
+        | AccessError::Connections
+        | AccessError::Streams => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
@@ -150,8 +150,8 @@ pub(crate) mod tests {
             false
         }
 
-        fn awaits_restore(&self) -> bool {
-            false
+        fn restore_refusal(&self) -> Option<AccessError> {
+            None
         }
 
         fn allows_origin(&self, _: &str) -> bool {

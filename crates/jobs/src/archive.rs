@@ -1,7 +1,9 @@
 //! Continuous backup. The controller (the leader of the system group) runs [rounds], in which each leader archives the
 //! new [log] entries of its Raft groups. Independently, leaders write [bases], which are full snapshots. The controller
-//! also reports the archive's [predecessors]. `baton-backup` defines the files and how one round follows another.
+//! also [audit]s the files, and looks after the archive's [predecessors].
+//! `baton-backup` defines the files and how one round follows another.
 
+mod audit;
 mod bases;
 mod log;
 mod predecessors;
@@ -25,10 +27,12 @@ use baton_rpc::peer::PeerChannels;
 use baton_storage::records::archive;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::job_runner::{Job, JobRunner};
+use jiff::SignedDuration;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::timeout;
 
 pub use self::bases::pieces;
+use crate::lock;
 
 /// The job and instance under which a request for a base is stored.
 pub const BASE_REQUEST: (&str, &str) = ("archive", "base request");
@@ -87,6 +91,8 @@ pub struct Archiver {
     bases: Mutex<BTreeMap<u32, (String, ArchiveBase)>>,
     /// The predecessors that still existed when this node last looked.
     predecessors: Mutex<BTreeMap<String, predecessors::PredecessorState>>,
+    /// A file that the last audit has missed, until a new base makes it unnecessary.
+    damage: Mutex<Option<String>>,
 }
 
 impl Archiver {
@@ -106,20 +112,36 @@ impl Archiver {
             base_slots: Semaphore::new(BASES_AT_ONCE),
             bases: Mutex::default(),
             predecessors: Mutex::default(),
+            damage: Mutex::default(),
         })
     }
 
     /// Returns the archiver's background jobs.
-    pub fn jobs(self: &Arc<Self>, runner: &JobRunner) -> [Job; 4] {
+    pub fn jobs(self: &Arc<Self>, runner: &JobRunner) -> [Job; 5] {
         let system = &self.customers.system;
         [
             Job::continuous("archive", self, Self::run_rounds).on_controller(system),
             Job::continuous("archive-retention", self, Self::expire).on_controller(system),
+            Job::continuous("archive-audit", self, Self::audit).on_controller(system),
             Job::continuous("archive-predecessors", self, Self::watch_predecessors).on_controller(system),
             Job::continuous("archive-progress", &(Arc::clone(self), runner.clone()), |(this, runner)| {
                 this.follow_rounds(runner)
             }),
         ]
+    }
+
+    /// The address of `archive.location`.
+    pub fn location_address(&self) -> String {
+        self.target.address.to_string()
+    }
+
+    /// What keeps the archive from being restored, and the predecessors that a cluster still writes to. Only the
+    /// controller reports them.
+    pub fn problems(&self) -> Vec<String> {
+        let damage = lock(&self.damage).clone().filter(|_| self.customers.system.leader_term().is_some());
+        let damage =
+            damage.map(|damage| format!("the archive cannot be restored until its new base is complete: {damage}"));
+        damage.into_iter().chain(self.running_predecessors()).collect()
     }
 
     /// Opens an archive that was begun. It creates no directory, which might be below the mount point of a lost volume.
@@ -155,6 +177,10 @@ impl Archiver {
 
     fn interval(&self) -> Duration {
         Duration::from_secs(self.target.config.interval_seconds.into())
+    }
+
+    fn retention(&self) -> SignedDuration {
+        SignedDuration::from_hours(24 * i64::from(self.target.config.keep_days))
     }
 
     /// The newest round that this node knows to be committed.

@@ -8,6 +8,7 @@
 pub mod archive;
 pub mod conversations;
 pub mod deliveries;
+pub mod earlier_customers;
 pub mod earlier_erasures;
 pub mod earlier_opt_outs;
 pub mod embeddings;

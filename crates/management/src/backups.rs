@@ -37,6 +37,7 @@ use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::backup_service_client::BackupServiceClient;
 use baton_wire::pb::admin::v1::restore_piece_request::Stage;
 use baton_worker::customers::LocalCustomers;
+use baton_worker::health::vitals::LAST_BACKUP;
 use baton_worker::shards::LocalShards;
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt};
@@ -163,8 +164,15 @@ impl pb::backup_service_server::BackupService for BackupService {
             if version > DefinitionsVersion(0) {
                 return Err(restore::already_published(version).into());
             }
-            let pb::RestoreSource { archive, round, unadopted_version, rehearsal, restored_time } =
-                request.source.unwrap_or_default();
+            let pb::RestoreSource {
+                archive,
+                round,
+                unadopted_version,
+                rehearsal,
+                restored_time,
+                replaced_archives,
+                ..
+            } = request.source.unwrap_or_default();
             let restored_time = request::parse_optional_timestamp("source.restored_time", restored_time)?;
             let source = RestoreSource {
                 has_begun: true,
@@ -172,7 +180,8 @@ impl pb::backup_service_server::BackupService for BackupService {
                 unadopted_version: DefinitionsVersion(unadopted_version),
                 is_rehearsal: rehearsal,
                 restored_time,
-                continued_journeys: Vec::new(),
+                replaced_archives: replaced_archives.into_iter().collect(),
+                ..RestoreSource::default()
             };
             self.system
                 .administer(AuditedCall::new("restore", by), |placing| {
@@ -202,6 +211,19 @@ impl pb::backup_service_server::BackupService for BackupService {
                 .await?;
             self.system.record_job_run(BASE_REQUEST.0, BASE_REQUEST.1, "").await?;
             Ok(pb::RequestBaseResponse {})
+        })
+        .await
+    }
+
+    async fn record_backup(
+        &self,
+        request: Request<pb::RecordBackupRequest>,
+    ) -> Result<Response<pb::RecordBackupResponse>, Status> {
+        grpc_response(async {
+            let time = request::parse_optional_timestamp("start_time", request.into_inner().start_time)?
+                .ok_or_else(|| invalid_field("start_time", "is required"))?;
+            self.system.record_job_run(LAST_BACKUP.0, LAST_BACKUP.1, &time.min(self.system.now()).to_string()).await?;
+            Ok(pb::RecordBackupResponse {})
         })
         .await
     }

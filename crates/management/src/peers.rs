@@ -199,9 +199,9 @@ impl pb::peer_service_server::PeerService for PeerService {
 
     async fn confirm(&self, request: Request<pb::ConfirmRequest>) -> Result<Response<pb::ConfirmResponse>, Status> {
         self.record_caller(claimed_node_id(request.metadata()));
-        let GroupConfirmation { index, digest, has_quorum, is_current } =
+        let GroupConfirmation { index, digest, has_quorum, is_current, awaits_archive, applied } =
             self.leadership.list.confirmation(request.get_ref().suppression_list).await;
-        Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current }))
+        Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current, awaits_archive, applied }))
     }
 
     async fn draw_budget(&self, request: Request<pb::BudgetDraw>) -> Result<Response<pb::BudgetGrant>, Status> {

@@ -1,4 +1,4 @@
-//! The state of a cluster that was restored from a backup: the original cluster's id, and the optional *catch-up*
+//! The state of a cluster that was restored from a backup: the original cluster's id, and the *catch-up*
 //! phase, in which events are only stored until an operator lets processing resume.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +15,7 @@ pub struct RestoreState {
     /// The first cluster in the chain of backups and restores. The ids of outbound messages are derived from it, so
     /// they survive any number of restores.
     pub lineage: ClusterId,
-    /// `None` if the cluster was restored without a catch-up phase.
+    /// `None` while the restore is running, or if an earlier release has restored the cluster without that phase.
     pub catch_up: Option<CatchUpPhase>,
     /// The releases of the chain for which an operator stated the time of the failure, oldest first.
     pub releases: Vec<CatchUpFinish>,

@@ -49,6 +49,8 @@ impl DataFormat {
     pub const UNSIGNED_IN_RULES: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
+    /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.
+    pub const REPLACED_ARCHIVES: Self = Self(11);
 }
 
 impl fmt::Display for DataFormat {

@@ -121,9 +121,6 @@ impl SendingPause {
     /// The value of `by` when Baton pauses messages because of their outcomes.
     pub const BY_REPUTATION: &str = "reputation";
 
-    /// The value of `by` when Baton pauses the channels because its archive has data that it lacks.
-    pub const BY_ARCHIVE: &str = "archive";
-
     /// Whether the pause has not ended by `at`.
     pub fn is_active(&self, at: Timestamp) -> bool {
         self.until.is_none_or(|until| at < until)
@@ -138,10 +135,10 @@ impl SendingPause {
         })
     }
 
-    /// Returns whether the pause applies to a category. Those two pauses begin without an operator, so they must not
-    /// stop transactional messages such as login codes.
+    /// Returns whether the pause applies to a category. A pause for reputation begins without an operator, so it must
+    /// not stop transactional messages such as login codes.
     pub fn applies_to(&self, category: Category) -> bool {
-        category != Category::Transactional || ![Self::BY_REPUTATION, Self::BY_ARCHIVE].contains(&self.by.as_str())
+        category != Category::Transactional || self.by.as_str() != Self::BY_REPUTATION
     }
 }
 

@@ -120,13 +120,15 @@ pub enum RetryReason {
     ClockStepping,
     /// Decisions about the customer failed repeatedly. Publish a fix, or resume the customer.
     CustomerParked,
-    /// The cluster has a backup archive but no documents, so it may be waiting to be restored.
+    /// The cluster has neither documents nor customers, so it may be waiting to be restored.
     NoDocuments,
+    /// A restored cluster has replaced this one.
+    ClusterReplaced,
 }
 
 impl RetryReason {
     /// Every reason.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::NoLeader,
         Self::CustomerBusy,
         Self::ShardBusy,
@@ -135,6 +137,7 @@ impl RetryReason {
         Self::ClockStepping,
         Self::CustomerParked,
         Self::NoDocuments,
+        Self::ClusterReplaced,
     ];
 
     /// Returns the name used in responses and metrics.
@@ -148,6 +151,7 @@ impl RetryReason {
             Self::ClockStepping => "clock_stepping",
             Self::CustomerParked => "customer_parked",
             Self::NoDocuments => "no_documents",
+            Self::ClusterReplaced => "cluster_replaced",
         }
     }
 }

@@ -29,8 +29,8 @@ pub trait Gatekeeper: Send + Sync {
     /// Returns whether nodes need a certificate, and clients need TLS and an API key.
     fn is_secured(&self) -> bool;
 
-    /// Returns whether callers must try again, because the cluster is waiting for its restore.
-    fn awaits_restore(&self) -> bool;
+    /// Returns why callers must try again, if the cluster is waiting for its restore or has been replaced.
+    fn restore_refusal(&self) -> Option<AccessError>;
 
     /// Returns whether any browser key allows pages of this origin.
     fn allows_origin(&self, origin: &str) -> bool;

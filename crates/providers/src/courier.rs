@@ -120,9 +120,9 @@ impl ProviderCourier {
         }))
     }
 
-    /// Makes every request fail while `is_rehearsal` returns true, that is, during a rehearsal of a restore.
-    pub fn isolate_while(&self, is_rehearsal: impl Fn() -> bool + Send + Sync + 'static) {
-        self.is_isolated.get_or_init(|| Box::new(is_rehearsal));
+    /// Makes every request fail while `is_isolated` returns true: in a rehearsal of a restore, or a replaced cluster.
+    pub fn isolate_while(&self, is_isolated: impl Fn() -> bool + Send + Sync + 'static) {
+        self.is_isolated.get_or_init(|| Box::new(is_isolated));
     }
 
     /// Whether no request may leave the node.

@@ -225,6 +225,7 @@ fn classify_access(refusal: &AccessError) -> (Code, &'static str, Detail) {
         | AccessError::ConsumerKey(..)
         | AccessError::SecretInPage(_) => (Code::PermissionDenied, "ROLE_REQUIRED", Detail::None),
         AccessError::StaleKeyring => (Code::Unavailable, "OUT_OF_TOUCH", retry(RETRY_AFTER)),
+        AccessError::Replaced => (Code::Unavailable, "CLUSTER_REPLACED", retry(Duration::from_secs(1))),
         AccessError::AwaitingRestore => (Code::Unavailable, "AWAITING_RESTORE", retry(Duration::from_secs(1))),
         AccessError::Rate { after, .. } => (Code::ResourceExhausted, "KEY_RATE", retry(*after)),
         AccessError::Connections | AccessError::Streams => {

@@ -45,6 +45,7 @@ impl TemporaryCluster {
         }
         config.storage.dir = directory.join(Self::IN_PROCESS_DIR);
         config.node.insecure_plaintext = true;
+        config.cluster.is_temporary = true;
         let node = RunningNode::start(config, BootstrapMode::SingleNode).await.context("cannot start the node")?;
         node.ready().await;
         Ok(Self::InProcess(Box::new(node)))
@@ -66,6 +67,7 @@ impl TemporaryCluster {
         local.secured = secured;
         local.shard_count = config.cluster.shard_count;
         local.every_node.settings = settings(config, secrets)?;
+        local.every_node.flags.push("--temporary".to_owned());
         if let Some(address) = config.public.listen {
             // One public listener is enough, because any node can serve any link.
             let listen = Value::Table(Table::from_iter([("listen".to_owned(), Value::String(address.to_string()))]));

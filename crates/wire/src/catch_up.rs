@@ -6,46 +6,65 @@ use crate::health::Finding;
 use crate::instant;
 use crate::pb::admin::v1 as admin;
 
-/// Why a cluster that is known to need a restore serves no customers.
-pub(crate) fn of_restore_wait(cluster: &admin::Cluster) -> Option<Finding> {
-    let text = "the cluster is waiting for its restore, and asks services, providers and recipients to try again: run \
-                `baton restore`, or wait for it to finish. If this is a new cluster, publish documents";
-    matches!(cluster.restore_wait(), admin::RestoreWait::Begun | admin::RestoreWait::Requested)
-        .then(|| Finding { text: text.to_owned(), since: None })
+/// Why a cluster sends nothing, other than a catch-up: it is being restored, was replaced, or cannot rule that out.
+pub fn of_restore_wait(cluster: &admin::Cluster) -> Option<Finding> {
+    let text = if !cluster.successor.is_empty() {
+        format!(
+            "a restore has replaced this cluster by cluster {}, so it sends nothing, and asks services, providers and \
+             recipients to try again: stop its nodes, and direct all traffic to the new cluster",
+            cluster.successor
+        )
+    } else if cluster.awaits_archive {
+        format!(
+            "the archive in {} has been unreachable since the nodes were started, so the cluster cannot tell whether \
+             it was replaced or runs on old disks, and sends nothing: make the archive reachable. If you are sure that \
+             neither is the case, run `baton cluster release --yes`",
+            cluster.archive_location
+        )
+    } else if cluster.restore_wait() == admin::RestoreWait::Begun {
+        "the cluster is waiting for its restore, and asks services, providers and recipients to try again: wait for \
+         `baton restore` to finish, or run it again"
+            .to_owned()
+    } else {
+        return None;
+    };
+    Some(Finding { text, since: None })
 }
 
 /// Why a cluster that may just be new serves no customers. It is only a warning, because scripts wait for a new cluster
 /// to be healthy before they publish.
 pub(crate) fn of_possible_restore(cluster: &admin::Cluster) -> Option<String> {
-    let text = "the cluster has an archive but no documents, so it is waiting for a restore, and asks services, \
-                providers and recipients to try again: run `baton restore`. If this is a new cluster, publish documents";
+    let text = "the cluster has no documents, so it asks services, providers and recipients to try again: publish \
+                documents with `baton apply`. If it replaces a lost cluster, run `baton restore` instead";
     (cluster.restore_wait() == admin::RestoreWait::Possible).then(|| text.to_owned())
+}
+
+/// The address by which manifests refer to a cluster's archive. While that is incomplete, it is that of its location.
+pub fn archive_reference(cluster: &admin::Cluster) -> Option<String> {
+    let complete = cluster.archive.as_ref().filter(|archive| archive.restorable_time.is_some());
+    let is_rehearsal = cluster.restore_source.as_ref().is_some_and(|source| source.rehearsal);
+    let address = complete.map_or(&cluster.archive_location, |archive| &archive.address);
+    (!address.is_empty() && !is_rehearsal).then(|| address.clone())
 }
 
 /// Why a restored cluster sends nothing yet.
 pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
-    if let Some(source) =
-        cluster.restore_source.as_ref().filter(|source| source.rehearsal || cluster.catch_up.is_some())
-    {
+    let source = cluster.restore_source.clone().unwrap_or_default();
+    if source.rehearsal || cluster.catch_up.is_some() {
         let text = if source.rehearsal {
-            "this cluster is a rehearsal of a restore: it never uses a provider, a broker or an archive"
+            "this cluster is a rehearsal of a restore: it never uses a provider, a broker or an archive".to_owned()
+        } else if source.behind_archive {
+            format!(
+                "the cluster runs on an earlier copy of its disks, and lacks what the archive {0} has, such as \
+                 opt-outs. It stores events but sends no messages: run `baton restore {0}` on a new cluster",
+                source.archive
+            )
         } else {
             "the cluster is catching up after its restore: it stores events but sends no messages. Run \
              `baton cluster release --failed-at TIME`, with the time at which the old cluster failed"
+                .to_owned()
         };
-        return Some(Finding {
-            text: text.to_owned(),
-            since: cluster.catch_up.and_then(|catch_up| catch_up.start_time),
-        });
-    }
-    if let Some(admin::CatchUp { backup_time, start_time }) = cluster.catch_up {
-        let text = format!(
-            "the cluster is catching up from a backup taken at {}: it stores events but sends no messages. Run \
-             `baton cluster release --failed-at TIME`, with the time at which the old cluster failed. If it sent \
-             nothing after the backup, run `baton cluster kill-switch --everything --off` instead",
-            backup_time.and_then(|time| instant::from_pb(time).ok()).unwrap_or_default()
-        );
-        return Some(Finding { text, since: start_time });
+        return Some(Finding { text, since: cluster.catch_up.and_then(|catch_up| catch_up.start_time) });
     }
     let shards: Vec<_> = cluster
         .shards

@@ -194,6 +194,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.admin.v1.ClusterService/RenewJoinToken", ADMIN),
     stream("/baton.admin.v1.BackupService/ReadPart", AccessRequirement::OneOf(&[Role::Backup])),
     unary("/baton.admin.v1.BackupService/RequestBase", AccessRequirement::OneOf(&[Role::Operator, Role::Backup])),
+    unary("/baton.admin.v1.BackupService/RecordBackup", AccessRequirement::OneOf(&[Role::Backup])),
     unary("/baton.admin.v1.BackupService/BeginRestore", ADMIN),
     unary("/baton.admin.v1.BackupService/RestorePiece", ADMIN),
     unary("/baton.admin.v1.BackupService/RestoreErasures", ADMIN),

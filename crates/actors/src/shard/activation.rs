@@ -226,7 +226,9 @@ impl ShardActor {
         let library = self.ports.library.read().map(|library| Arc::clone(&library)).ok();
         let library =
             library.filter(|newest| self.activation.leadership.may_open(generation, &gate, newest.current().version));
-        let Some(library) = library else {
+        // Overdue timers would fire as of now, and a catch-up could then not tell that their messages were sent before.
+        let awaits_archive = self.ports.settings.read().is_ok_and(|settings| settings.awaits_archive);
+        let Some(library) = library.filter(|_| !awaits_archive) else {
             ctx.run_later(self.next_retry_wait(), move |actor, ctx| {
                 if actor.activation.leadership.is_still_activating(generation) {
                     actor.open_when_documents_are_current(generation, epoch, ctx);

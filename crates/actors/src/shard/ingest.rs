@@ -139,7 +139,7 @@ pub(crate) fn retry(reason: RetryReason) -> EventOutcome {
     let after = match reason {
         RetryReason::NoLeader | RetryReason::DiskFull | RetryReason::ClockStepping => RETRY_WITHOUT_LEADER,
         RetryReason::CustomerBusy | RetryReason::Predecessor => RETRY_AFTER_BUSY,
-        RetryReason::NoDocuments | RetryReason::ShardBusy => RETRY_AFTER_SHARD_BUSY,
+        RetryReason::NoDocuments | RetryReason::ClusterReplaced | RetryReason::ShardBusy => RETRY_AFTER_SHARD_BUSY,
         RetryReason::CustomerParked => RETRY_AFTER_PARKED,
     };
     EventOutcome::Retry { reason, after }

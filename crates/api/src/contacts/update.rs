@@ -330,7 +330,11 @@ impl ContactUpdate {
     }
 
     /// Why a contact must be skipped. The row of an erased person creates no customer, and does not go to another one.
-    async fn obstacle(&self, service: &ContactService, listed: &RecipientSuppressions) -> Result<Option<&'static str>, RpcError> {
+    async fn obstacle(
+        &self,
+        service: &ContactService,
+        listed: &RecipientSuppressions,
+    ) -> Result<Option<&'static str>, RpcError> {
         let is_erased = !self.was_erased && listed.own.iter().any(|record| record.is_erased);
         Ok(if is_erased && !self.has_returned(service).await? {
             Some(
@@ -368,7 +372,8 @@ impl ContactUpdate {
             }
             _ => false,
         };
-        let search = move |records: &dyn Records| Ok(inputs(records, &id, u64::MAX, INPUTS_MAX)?.iter().any(states_address));
+        let search =
+            move |records: &dyn Records| Ok(inputs(records, &id, u64::MAX, INPUTS_MAX)?.iter().any(states_address));
         Ok(service.0.customers.read(&self.customer, search).await?)
     }
 

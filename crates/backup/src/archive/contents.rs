@@ -23,7 +23,7 @@ const KEYS: &str = "keys";
 
 /// The rows that a plan restores.
 pub struct ArchiveContents {
-    archive: ClusterArchive,
+    pub(crate) archive: ClusterArchive,
     /// The files to read.
     pub plan: RestorePlan,
     identities: AgeIdentities,
@@ -110,6 +110,7 @@ impl ArchiveContents {
         let keys = BackupPart { file: KEYS.to_owned(), bytes: 0, ..part(SYSTEM_GROUP) };
         let mut manifest = BackupManifest::new(id, &cluster, &admin::Settings::default(), parts);
         manifest.time = Some(self.plan.restorable_time);
+        manifest.lineage.clone_from(&newest.lineage);
         manifest.settings = self.settings()?;
         Ok(manifest.with_shards(shards).with_extras(Some(keys), None, Vec::new()))
     }

@@ -14,9 +14,15 @@ pub struct ArchiveRound {
     format: u32,
     /// The name of its archive.
     pub archive: String,
+    /// Where the cluster has written it. From data format 11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
     /// The names of the archives that this one continues, each with the last of its rounds that this one replaces.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub predecessors: BTreeMap<String, u64>,
+    /// The addresses of those that a restore must read, until they are past their retention. From data format 11.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub needed_predecessors: BTreeSet<String>,
     /// From 1, without gaps.
     pub number: u64,
     /// When it began, by the wall clock.
@@ -156,7 +162,15 @@ impl ArchiveRound {
         }
         let expired = self.starts.partition_point(|(time, _)| now.duration_since(*time) >= schedule.retention);
         next.starts.drain(..expired.saturating_sub(1));
+        if next.has_outlived_predecessors(now, schedule.retention) {
+            next.needed_predecessors.clear();
+        }
         next
+    }
+
+    /// Whether the archive has had a complete base for the whole retention, as an older base needs in order to expire.
+    pub fn has_outlived_predecessors(&self, now: Timestamp, retention: SignedDuration) -> bool {
+        self.starts.first().is_some_and(|(time, _)| now.duration_since(*time) >= retention)
     }
 
     /// Sets the groups of the current shards, and forgets retired ones. The `children` of running splits are archived
@@ -221,7 +235,7 @@ impl ArchiveRound {
     }
 
     /// The first round that a restore needs.
-    pub(super) fn first_needed(&self) -> u64 {
+    pub fn first_needed(&self) -> u64 {
         self.starts.last().map_or(0, |(_, round)| *round)
     }
 

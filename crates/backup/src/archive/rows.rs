@@ -4,9 +4,6 @@ use std::pin::Pin;
 
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::chunk::RowChunk;
-use baton_storage::records::supplement::OptOutReplay;
-use baton_storage::records::suppression_list::backed_up_rows;
-use baton_storage::records::{LinkKey, ReadRowError, take_link_key};
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
 
@@ -15,7 +12,7 @@ use crate::{BackupError, BackupErrorKind, PieceStream};
 /// A piece ends with the row that brings it to this size.
 pub const PIECE_BYTES: usize = 1 << 20;
 
-pub(super) type RowStream<'a> = LocalBoxStream<'a, Result<RowWrite, BackupError>>;
+pub(crate) type RowStream<'a> = LocalBoxStream<'a, Result<RowWrite, BackupError>>;
 
 /// A piece of a log file: the group (u32, big endian), 1 for offsets or else 0, and a chunk.
 #[derive(Debug)]
@@ -42,34 +39,6 @@ impl LogPiece {
     }
 }
 
-/// Reduces the pieces of a backup's documents to the rows of the suppression list, as a supplement has them.
-pub fn only_suppression_list(pieces: PieceStream<'_>) -> PieceStream<'_> {
-    let ranges = backed_up_rows();
-    let is_listed = move |row: &RowWrite| std::future::ready(ranges.iter().any(|range| range.contains(&row.key)));
-    to_pieces(from_pieces(pieces).try_filter(is_listed).boxed_local())
-}
-
-/// Passes each row in the pieces of a backup's shard to `visit`.
-pub async fn visit_rows(
-    pieces: PieceStream<'_>,
-    mut visit: impl FnMut(&RowWrite) -> Result<(), ReadRowError>,
-) -> Result<(), BackupError> {
-    from_pieces(pieces).try_for_each(|row| std::future::ready(visit(&row).map_err(decode_error))).await
-}
-
-/// Reduces the pieces of a backup's shard to the rows that replay its opt-outs, as a supplement has them.
-pub fn only_opt_outs<'a>(pieces: PieceStream<'a>, replay: &'a OptOutReplay) -> PieceStream<'a> {
-    let rows = from_pieces(pieces).map(|row| replay.rows_for(&row?).map(from_vec).map_err(decode_error));
-    to_pieces(rows.try_flatten().boxed_local())
-}
-
-/// Finds the key of links in the pieces of a backup's documents. A restored cluster inherits that key.
-pub async fn link_key_in(pieces: PieceStream<'_>) -> Result<Option<LinkKey>, BackupError> {
-    let keys =
-        from_pieces(pieces).try_filter_map(|row| std::future::ready(Ok(take_link_key(&mut vec![row]).ok().flatten())));
-    std::pin::pin!(keys).try_next().await
-}
-
 /// Encodes rows as chunks of about that size.
 pub(super) fn split(rows: &[RowWrite], bytes_max: usize) -> impl Iterator<Item = Bytes> {
     let mut bytes = 0;
@@ -80,16 +49,16 @@ pub(super) fn split(rows: &[RowWrite], bytes_max: usize) -> impl Iterator<Item =
     rows.split_inclusive(is_full).map(|rows| RowChunk::from_writes(0, false, rows).into_compressed_bytes())
 }
 
-pub(super) fn from_pieces(pieces: PieceStream<'_>) -> RowStream<'_> {
+pub(crate) fn from_pieces(pieces: PieceStream<'_>) -> RowStream<'_> {
     pieces.map(|piece| Ok::<_, BackupError>(from_vec(decode(piece?)?))).try_flatten().boxed_local()
 }
 
-pub(super) fn from_vec(rows: Vec<RowWrite>) -> RowStream<'static> {
+pub(crate) fn from_vec(rows: Vec<RowWrite>) -> RowStream<'static> {
     stream::iter(rows).map(Ok).boxed_local()
 }
 
 /// The pieces that a backup of these rows would have. The last row is in the piece that is marked as the last.
-pub(super) fn to_pieces(rows: RowStream<'_>) -> PieceStream<'_> {
+pub(crate) fn to_pieces(rows: RowStream<'_>) -> PieceStream<'_> {
     stream::try_unfold((rows.peekable(), Some(0)), async |(mut rest, number)| {
         let Some(number) = number else { return Ok(None) };
         let mut rows = Vec::new();
@@ -133,7 +102,7 @@ pub(super) fn size(row: &RowWrite) -> usize {
     row.key.len() + row.value.as_ref().map_or(0, Bytes::len)
 }
 
-pub(super) fn decode_error(error: impl std::fmt::Display) -> BackupError {
+pub(crate) fn decode_error(error: impl std::fmt::Display) -> BackupError {
     BackupError::new(
         BackupErrorKind::Refused,
         format!("cannot decode the archive: {error}"),

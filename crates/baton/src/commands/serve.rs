@@ -26,9 +26,9 @@ pub(crate) struct ServeArgs {
     /// creates that key again, if the cluster has no API key at all.
     #[arg(long)]
     init: bool,
-    /// Ask callers to try again until the cluster is restored or has documents, as `cluster.await_restore` does
-    #[arg(long)]
-    await_restore: bool,
+    /// Run as a node of `baton dev --nodes`
+    #[arg(long, hide = true)]
+    temporary: bool,
     /// File with a wall clock offset in milliseconds, which is re-read continually (for tests only)
     #[arg(long, value_name = "FILE")]
     test_clock_offset: Option<PathBuf>,
@@ -37,10 +37,10 @@ pub(crate) struct ServeArgs {
 impl ServeArgs {
     pub(crate) async fn run(self, process_env: &ProcessEnv) -> Result<CliExit, CliError> {
         let offset = self.test_clock_offset.map(|file| ("clock.test_offset_file", json!(file)));
-        let await_restore = self.await_restore.then_some(("cluster.await_restore", json!(true)));
-        let flags: Vec<(&str, Value)> = offset.into_iter().chain(await_restore).collect();
+        let flags: Vec<(&str, Value)> = offset.into_iter().collect();
         let loaded = LoadedConfig::load(self.config.as_deref(), &flags);
-        let loaded = loaded.map_err(|error| super::config::refused(&error))?;
+        let mut loaded = loaded.map_err(|error| super::config::refused(&error))?;
+        loaded.config.cluster.is_temporary = self.temporary;
         super::start_logs(&loaded.config.telemetry)?;
         let _exporter = super::start_traces(&loaded.config)?;
         loaded.log_warnings();

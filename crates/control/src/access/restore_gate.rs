@@ -1,5 +1,5 @@
-//! Whether the cluster is waiting for its restore. Until it has the backup's customers, keys and link secret, it would
-//! reject or forget what its callers send, so they are asked to try again.
+//! Whether the cluster asks its callers to try again. Until a replacement has the backup's customers, keys and link
+//! secret, it would reject or forget what they send. What a replaced cluster accepts never reaches its successor.
 
 use std::sync::{Arc, Weak};
 
@@ -8,32 +8,27 @@ use baton_wire::pb::admin::v1::RestoreWait;
 
 use crate::system::SystemGroup;
 
-/// Closed only while the cluster has no documents. Both a restore and the setup of a new cluster end with a publish.
+/// Any new cluster may be the replacement of a lost one, so the gate is closed until a restore or the first publish.
 pub(super) struct RestoreGate {
     /// The group's transport holds the gatekeeper, so a strong reference would be a cycle.
     system: Weak<SystemGroup>,
-    is_requested: bool,
-    has_archive: bool,
+    is_temporary: bool,
 }
 
 impl RestoreGate {
     pub(super) fn new(system: &Arc<SystemGroup>, config: &Config) -> Self {
-        Self {
-            system: Arc::downgrade(system),
-            is_requested: config.cluster.await_restore,
-            has_archive: config.archive.location.is_some(),
-        }
+        Self { system: Arc::downgrade(system), is_temporary: config.cluster.is_temporary }
     }
 
     /// Why the gate is closed, if it is.
     pub(super) fn reason(&self) -> Option<RestoreWait> {
-        let system = self.system.upgrade().filter(|system| !system.has_documents())?;
-        if self.is_requested {
-            Some(RestoreWait::Requested)
+        let system = self.system.upgrade()?;
+        if system.is_in_use() {
+            system.topology().successor().map(|_| RestoreWait::Replaced)
         } else if system.is_being_restored() {
             Some(RestoreWait::Begun)
         } else {
-            self.has_archive.then_some(RestoreWait::Possible)
+            (!self.is_temporary).then_some(RestoreWait::Possible)
         }
     }
 }

@@ -26,6 +26,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::group::{leads, startable_group};
 use super::writing::LeaderLocation;
 use super::{SuppressionError, SuppressionList};
+use crate::system::fencing::ArchiveCheck;
 use crate::system::topology::Topology;
 
 /// No delivery attempt starts with an older confirmation. Opt-outs are guaranteed to apply within a second, and the
@@ -115,13 +116,15 @@ impl SuppressionList {
 
     /// Returns whether the copies are current and complete enough to send a message of this category.
     pub fn allows(&self, category: Category) -> bool {
-        self.freshness.borrow().allows(category)
+        self.freshness.borrow().allows(category) && !self.system.topology().holds_messages()
     }
 
     /// Waits until a message of this category may be sent.
     pub async fn wait_until_allowed(&self, category: Category) {
+        let is_allowed =
+            |freshness: &ListFreshness| freshness.allows(category) && !self.system.topology().holds_messages();
         // The sender lives as long as `self`.
-        let _ = self.freshness.subscribe().wait_for(|freshness| freshness.allows(category)).await;
+        let _ = self.freshness.subscribe().wait_for(is_allowed).await;
     }
 
     /// The time since the copies here were last confirmed.
@@ -132,7 +135,9 @@ impl SuppressionList {
 
     /// Explains to operators why messages wait while the copies are unconfirmed or incomplete.
     pub fn staleness_reason(&self) -> &'static str {
-        if self.is_confirmed() && self.is_incomplete() {
+        if self.is_confirmed() && self.system.topology().holds_messages() {
+            "the cluster waits for its archive or its release, or has been replaced: see `baton cluster health`"
+        } else if self.is_confirmed() && self.is_incomplete() {
             "the job `earlier-opt-outs` is adding stored opt-outs to the suppression list: only transactional messages \
              are sent until it has finished in every shard"
         } else if self.allows(Category::Transactional) {
@@ -207,6 +212,8 @@ impl SuppressionList {
         let unconfirmed = GroupConfirmation {
             has_quorum: self.has_quorum(&group, for_list),
             is_current,
+            awaits_archive: self.system.topology().archive_check != ArchiveCheck::Done,
+            applied: group.applied().borrow().unwrap_or(0),
             ..GroupConfirmation::default()
         };
         if !leads(&group)
@@ -221,7 +228,7 @@ impl SuppressionList {
             Ok(digest(format, &kill_switches(records)?, rows::group(records)?.as_ref()))
         };
         let digest = if for_list { Ok(0) } else { self.system.read(read).await };
-        digest.map_or(unconfirmed, |digest| GroupConfirmation { index, digest, has_quorum: true, is_current })
+        digest.map_or(unconfirmed, |digest| GroupConfirmation { index, digest, ..unconfirmed })
     }
 
     async fn confirm_copy(&self, group: &GroupHandle, for_list: bool) -> CopyStatus {

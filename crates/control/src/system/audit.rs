@@ -141,6 +141,7 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         rebuilds,
         job_runs: _,
         archive: _,
+        archive_check: _,
         restore_source,
         ended_sessions: _,
         occupants: _,

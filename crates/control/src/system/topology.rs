@@ -15,6 +15,7 @@ use baton_model::source::PartitionId;
 use baton_model::text_id::CustomerId;
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::operation::{MoveOperation, OperationId};
+use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
@@ -33,8 +34,12 @@ use jiff::Timestamp;
 use tokio::sync::watch;
 
 use super::audit::AuditedCall;
+use super::fencing::ArchiveCheck;
 use super::{GroupWriteError, SystemGroup, SystemReadError};
 use crate::clock::TestClock;
+
+/// The job run which records that a cluster without documents has customers.
+const WITHOUT_DOCUMENTS: (&str, &str) = ("earlier-customers", "");
 
 /// A snapshot of the cluster's members, shard placement and settings.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -73,6 +78,8 @@ pub struct Topology {
     pub restore_source: RestoreSource,
     /// The progress of the archive, the continuous backup.
     pub archive: Option<ArchiveStatus>,
+    /// Whether this node knows how the cluster compares with that archive. It is not stored.
+    pub archive_check: ArchiveCheck,
     /// The removal of erased customers from disk.
     pub scrubs: ScrubSchedule,
     /// Whether events merge customers.
@@ -202,15 +209,25 @@ impl SystemGroup {
         self.group().gate().definitions_version.0 > 0
     }
 
-    /// Returns whether a restore has begun, and has not yet published its documents.
-    pub fn is_being_restored(&self) -> bool {
-        !self.has_documents() && self.topology().restore_source.has_begun
+    /// Returns whether the cluster has documents or customers, so that nothing can be restored into it.
+    pub fn is_in_use(&self) -> bool {
+        self.has_documents() || self.topology().job_run(WITHOUT_DOCUMENTS.0, WITHOUT_DOCUMENTS.1).is_some()
     }
 
-    /// Returns whether the cluster may write an archive. A rehearsal (a trial restore) may not, and nor may a cluster
-    /// without documents, which may be waiting for a restore.
+    /// Records that the cluster is in use although it has no documents, as earlier releases allowed.
+    pub async fn record_use_without_documents(&self) -> Result<(), ClusterError> {
+        self.record_job_run(WITHOUT_DOCUMENTS.0, WITHOUT_DOCUMENTS.1, "").await
+    }
+
+    /// Returns whether a restore has begun, and has not yet published its documents.
+    pub fn is_being_restored(&self) -> bool {
+        !self.is_in_use() && self.topology().restore_source.has_begun
+    }
+
+    /// Returns whether the cluster may write an archive. An isolated one may not, and nor may a cluster without
+    /// documents, which may be waiting for a restore.
     pub fn may_archive(&self) -> bool {
-        self.has_documents() && !self.topology().restore_source.is_rehearsal
+        self.has_documents() && !self.topology().is_isolated()
     }
 
     /// Subscribes to changes of the topology.
@@ -221,7 +238,8 @@ impl SystemGroup {
     /// Reads the topology from the local replica.
     pub async fn read_topology(&self) -> Result<Topology, SystemReadError> {
         let occupants = self.topology().occupants.clone();
-        self.read(|records| {
+        let archive_check = self.topology().archive_check;
+        self.read(move |records| {
             let nodes = nodes(records)?.into_iter().map(|node| (node.node, node)).collect();
             let shards = shards(records)?.into_iter().map(|shard| (shard.shard, shard)).collect();
             let operations = operations(records)?.into_iter().map(|operation| (operation.id, operation)).collect();
@@ -257,6 +275,7 @@ impl SystemGroup {
                 job_runs: job_runs(records)?,
                 ended_sessions: ended_sessions(records)?,
                 occupants,
+                archive_check,
             })
         })
         .await

@@ -8,13 +8,14 @@ mod verify;
 use std::num::NonZeroUsize;
 
 use baton_model::plural::{agreeing, counted};
+use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use serde_json::json;
 
 use crate::backup::S3Args;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, ProcessEnv};
-use baton_backup::{BackupManifest, BackupPart, CompleteBackup, StoreAddress, StoreDirectory, series};
+use baton_backup::{BackupManifest, CompleteBackup, StoreAddress, StoreDirectory, series};
 use download::{BackupOutcome, DownloadArgs};
 
 /// Back up the cluster to a directory or S3, without stopping it.
@@ -103,6 +104,14 @@ impl BackupArgs {
             None => Vec::new(),
         };
         let mut output = backup_output(&to, &taken, &deleted);
+        if let Some(time) = taken.manifest.time.filter(|_| !taken.manifest.is_blank()) {
+            let request = admin::RecordBackupRequest { start_time: Some(instant::to_pb(time)) };
+            let call = async |node: baton_client::Node, request| node.backups().record_backup(request).await;
+            if let Err(status) = connection.client().ask(request, call).await {
+                let warning = format!("warning: the cluster's metrics do not show this backup: {}\n", status.message());
+                output.text.insert_str(0, &warning);
+            }
+        }
         if let Some(cause) = whole_because {
             output.text.insert_str(0, &format!("{cause}, so this is a whole backup\n"));
         }
@@ -134,7 +143,6 @@ fn backup_output(location: &StoreDirectory, taken: &BackupOutcome, deleted: &[St
     let count = manifest.parts.iter().filter(|part| part.shard.is_some()).count();
     let unconfirmed: Vec<u32> =
         manifest.parts.iter().filter(|part| !part.confirmed).filter_map(|part| part.shard).collect();
-    let keys = if manifest.keys.as_ref().is_some_and(BackupPart::has_rows) { " --keys" } else { "" };
     let identity = if manifest.recipients.is_empty() { "" } else { " --identity FILE" };
     let lines = [
         Some(format!("backed up {} and the documents ({bytes}) to {address}", counted(count, "shard"))),
@@ -143,7 +151,7 @@ fn backup_output(location: &StoreDirectory, taken: &BackupOutcome, deleted: &[St
         format_shards(&unconfirmed).map(|shards| format!("{shards} may lack the most recently acknowledged writes")),
         format_shards(&manifest.lost).map(|shards| format!("{shards} could not be backed up: all replicas are lost")),
         (!deleted.is_empty()).then(|| format!("deleted: {}", deleted.join(" "))),
-        Some(format!("\nTo restore it into a new cluster: baton restore {address}{keys}{identity}")),
+        Some(format!("\nTo restore it into a new cluster: baton restore {address}{identity}")),
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
     let exit = if manifest.lost.is_empty() { CliExit::Success } else { CliExit::Incomplete };

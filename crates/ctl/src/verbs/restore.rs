@@ -4,10 +4,8 @@ mod choice;
 mod erasures;
 mod input;
 mod keys;
-mod newer;
 mod pieces;
 
-use std::io::Write;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
@@ -17,10 +15,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use indicatif::HumanBytes;
 use serde_json::json;
 
-use self::erasures::ErasureOptions;
-use self::input::RestoreInput;
 use self::keys::KeyOptions;
-use self::newer::NewerBackup;
 use self::pieces::PieceSender;
 use super::backup::{bar, check_complete, format_shards, settings};
 use super::by::by;
@@ -28,7 +23,8 @@ use super::cluster::fetch_cluster;
 use crate::backup::{IdentityArgs, S3Args};
 use crate::verbs::polling::poll_until;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput, ProcessEnv};
-use baton_backup::{BackupManifest, BackupPart, StoreAddress, StoreDirectory};
+use baton_backup::restore::{DataCopy, RestoreInput};
+use baton_backup::{BackupManifest, BackupPart, StoreAddress};
 
 /// How long restored shards may take to become active, which requires each node to compile the documents.
 const ACTIVE_WAIT_MAX: Duration = Duration::from_mins(1);
@@ -36,12 +32,12 @@ const ACTIVE_WAIT_MAX: Duration = Duration::from_mins(1);
 /// How often the shards' status is fetched while waiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const WITHOUT_KILL_SWITCH: &str = "warning: the kill switch for everything is off, so overdue messages may be sent as \
-    soon as the restore ends, even to those who have opted out since the backup. To prevent that, run \
-    `baton cluster kill-switch --everything --reason restored` before it ends, or start the nodes of a restore with \
-    `cluster.await_restore`";
+/// How many undone merges the output names, so that it fits on a screen.
+const NAMED_MERGES_MAX: usize = 100;
 
 /// Restore an archive or a backup into a newly initialised cluster.
+///
+/// The cluster then stores events, and sends nothing until `baton cluster release`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
     /// An archive or backup, or a directory or `s3://bucket/path` with the archives or the backups of one cluster
@@ -59,10 +55,17 @@ pub struct RestoreArgs {
     /// Restore the newest moment that the intact files of an archive allow
     #[arg(long)]
     skip_damaged: bool,
+    /// Backup, archive or file from `baton erasure export` that the restore would not find; may be repeated
+    ///
+    /// The restore takes the opt-outs, erasures and revoked keys from every copy that a manifest names, and from the
+    /// other copies in the same locations.
+    #[arg(long = "erasures", value_name = "FILE")]
+    further: Vec<StoreAddress>,
+    /// Continue without the backups and archives that cannot be read; their opt-outs and erasures are then lost
+    #[arg(long)]
+    skip_unreadable_erasures: bool,
     #[command(flatten)]
     keys: KeyOptions,
-    #[command(flatten)]
-    erasures: ErasureOptions,
     #[command(flatten)]
     identity: IdentityArgs,
     #[command(flatten)]
@@ -76,121 +79,111 @@ impl RestoreArgs {
         process_env: &ProcessEnv,
     ) -> Result<CommandOutput, CliError> {
         let server = self.server.to_config(process_env);
-        let location = StoreDirectory::open(&self.place, &server).await?;
         let target = fetch_cluster(connection).await?;
         let settings = settings(connection).await?;
-        let input = Box::pin(self.open(location, &server, &target)).await?;
-        let backup = &input.backup;
-        let manifest = &backup.manifest;
-        let keys = self.keys.part_to_restore(manifest, input.waits_for_release())?;
+        let input = Box::pin(self.open(connection, &server, &target, &settings)).await?;
+        let manifest = input.base.manifest();
+        let keys = input.keys().await?;
+        self.keys.check(keys.as_ref())?;
         let sender = PieceSender::new(connection, &input, settings.shard_count, &self.by);
-        if let Some(keys) = keys.filter(|_| self.keys.only_keys) {
-            return Ok(keys::build_output(backup, &self.keys.restore(&sender, keys).await?));
+        if self.keys.only_keys {
+            let names = self.keys.restore(&sender, keys).await?;
+            let place = input.base.backup.location.address().to_string();
+            return Ok(CommandOutput::new(
+                json!({"backup": manifest.id, "keys": names, "place": place}),
+                keys::describe(&names),
+            ));
         }
-        check_compatible(manifest, &target, &settings)?;
-        if input.archive.is_none() {
-            choice::refuse_backup_of_target(backup, connection, &target.id).await?;
-            input.verify_backup().await?;
-        }
-        let mut erasures = self.erasures.read(backup, &self.identity, &server).await?;
-        if let Some(contents) = &input.archive {
-            erasures.add_archive(contents, input.source.archive.clone()).await?;
-        }
-        if let Some(NewerBackup { backup, archive: Some(contents), .. }) = &input.newer {
-            erasures.add_archive(contents, backup.location.address().to_string()).await?;
-        }
-        erasures.warnings.extend(input.warnings.iter().cloned());
-        let changed_settings = input.changed_settings(&settings).await?;
-        self.begin(connection, &input, &target).await?;
+        let verifying = bar(manifest.bytes(), "verifying {bar:30} {bytes}/{total_bytes} {eta}");
+        input.verify_backup(&|bytes| verifying.inc(bytes)).await?;
+        verifying.finish_and_clear();
+        let changed_settings = input.settings().await?.changes(&settings);
+
+        let request = admin::BeginRestoreRequest { by: self.by.clone(), source: Some(self.source(&input)) };
+        connection.client().ask(request, async |node, request| node.backups().begin_restore(request).await).await?;
         let bar = bar(manifest.bytes(), "restoring {bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
         let (shards, documents): (Vec<&BackupPart>, Vec<&BackupPart>) =
             manifest.parts.iter().partition(|part| part.shard.is_some());
-        let restore = |part| sender.restore(part, &bar);
+        let restore = |part| sender.restore_shard(part, &bar);
         stream::iter(shards).map(restore).buffer_unordered(self.at_once.get()).try_collect::<()>().await?;
-        erasures.warnings.extend(sender.restore_newer_opt_outs().await?);
+        sender.restore_later_opt_outs().await?;
         if let Some(changed) = changed_settings {
             let call = async |node: baton_client::Node, request| node.cluster().set_settings(request).await;
             connection.client().ask(admin::SetSettingsRequest { by: self.by.clone(), ..changed }, call).await?;
         }
-        // Restore the keys after the shards, so that no service can send an event to a shard that is still empty.
-        let keys = match keys {
-            Some(keys) => Some(self.keys.restore(&sender, keys).await?),
-            None => None,
-        };
-        // Restore the documents last. No shard decides without them, so damage is detected before any decision.
+        let names = self.keys.restore(&sender, keys).await?;
+        // Publish the documents last. No shard decides without them, so damage is detected before any decision.
+        let mut erased = 0;
         for part in documents {
-            if erasures.is_empty() && input.supplement.is_none() && input.newer.is_none() {
-                sender.restore(part, &bar).await?;
-            } else {
-                let (publish, secret_id) = sender.restore_unpublished(part, &bar).await?;
-                erasures.restore(connection, manifest, settings.shard_count, &secret_id).await?;
-                sender.send(publish).await?;
-            }
+            let (publish, secret_id) = sender.restore_unpublished(part, &bar).await?;
+            erased += erasures::repeat(connection, &input, settings.shard_count, &secret_id).await?;
+            sender.send(publish).await?;
         }
         bar.finish_and_clear();
-        let is_active = wait_until_active(connection, manifest.definitions_version()).await?;
-        let catch_up = baton_wire::catch_up::finding(&fetch_cluster(connection).await?).map(|finding| finding.text);
-        let output = erasures.finish(connection, build_output(&input, is_active, catch_up)).await;
-        Ok(keys::add_to(output, backup, keys.as_ref()))
-    }
 
-    /// Announces the restore's source to the cluster, and warns if the cluster will send messages immediately.
-    async fn begin(
-        &self,
-        connection: &ClusterConnection,
-        input: &RestoreInput,
-        target: &admin::Cluster,
-    ) -> Result<(), CliError> {
-        let is_plain = !input.waits_for_release() && !self.rehearsal;
-        // The cluster then asks its callers to try again until it has documents, which not every backup brings.
-        let closes_gate = input.backup.manifest.definitions_version() > 0;
-        if closes_gate || !is_plain || target.restore_source.is_some() || input.supplement.is_some() {
-            let request = admin::BeginRestoreRequest { by: self.by.clone(), source: Some(input.source.clone()) };
-            connection.client().ask(request, async |node, request| node.backups().begin_restore(request).await).await?;
+        let is_active = wait_until_active(connection, manifest.definitions_version()).await?;
+        let mut output = build_output(&input, is_active);
+        let mut lines = vec![output.text, keys::describe(&names)];
+        output.value["keys"] = json!(names);
+        if erased > 0 {
+            lines.push(erasures::finish(connection, erased).await);
+            output.value["erased"] = erased.into();
         }
-        if is_plain && target.kill_switches.iter().all(|switch| switch.scope != "everything") {
-            // A failed write must not stop the restore.
-            let _ = writeln!(std::io::stderr(), "{WITHOUT_KILL_SWITCH}");
-        }
-        Ok(())
+        lines.extend(baton_wire::catch_up::finding(&fetch_cluster(connection).await?).map(|finding| finding.text));
+        Ok(CommandOutput { text: lines.join("\n"), ..output })
     }
 }
 
-fn build_output(input: &RestoreInput, is_active: bool, catch_up: Option<String>) -> CommandOutput {
-    let backup = &input.backup;
-    let BackupManifest { id, shard_count, lost, .. } = &backup.manifest;
-    let count = *shard_count as usize - lost.len();
-    let bytes = backup.manifest.bytes();
+fn build_output(input: &RestoreInput, is_active: bool) -> CommandOutput {
+    let manifest = input.base.manifest();
+    let BackupManifest { id, shard_count, lost, time, .. } = manifest;
     let state = if is_active {
         "all shards have a leader"
     } else {
         "some shards have no leader yet: see `baton cluster status`"
     };
-    let address = backup.location.address();
-    let shards = counted(count, "shard");
-    let size = HumanBytes(bytes);
-    let restored = format!("restored {shards} and the documents ({size}) from {address}; {state}");
-    let catching_up = catch_up.is_some();
-    let missing =
-        format_shards(lost).map(|ids| format!("the customers of {ids} were lost before the backup was taken"));
-    let restored_time = backup.manifest.time;
-    let moment = restored_time.map(|time| {
+    let address = input.base.backup.location.address();
+    let shards = counted(*shard_count as usize - lost.len(), "shard");
+    let size = HumanBytes(manifest.bytes());
+    let mut lines = vec![format!("restored {shards} and the documents ({size}) from {address}; {state}")];
+    lines.extend(time.map(|time| {
         format!("it has everything that was acknowledged before {time:.3}: have your services send later events again")
-    });
-    let supplement = input
-        .supplement
-        .as_ref()
-        .map(|added| format!("added the opt-outs, confirmations and merges in {}", added.location.address()));
-    let newer = input
-        .newer
-        .as_ref()
-        .map(|newer| format!("took the opt-outs and the keys from the newer {}", newer.backup.location.address()));
-    let lines = [Some(restored), moment, supplement, newer, catch_up, missing];
-    let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
+    }));
+    lines
+        .extend(format_shards(lost).map(|ids| format!("the customers of {ids} were lost before the backup was taken")));
+    lines.extend(
+        input.supplement.iter().map(|it| format!("added the opt-outs, confirmations and merges in {}", it.address())),
+    );
+    lines.extend(input.copies.iter().map(|it| format!("added the opt-outs, erasures and keys in {}", it.address())));
+    let newest = [&input.base].into_iter().chain(&input.supplement).chain(&input.copies).map(DataCopy::time).max();
+    lines.extend(newest.map(|time| {
+        format!("before the release, repeat the opt-outs, erasures and revocations of keys that came after {time:.0}")
+    }));
+    let mut warnings: Vec<_> =
+        input.skipped.iter().map(|cause| format!("skipped opt-outs and erasures: {cause}")).collect();
+    warnings.extend(describe_undone_merges(input));
+    let mut value = json!({"backup": id, "bytes": manifest.bytes(), "catching_up": true, "decides": is_active, "lost": lost,
+        "restored_time": time, "place": address.to_string()});
+    if !warnings.is_empty() {
+        value["warnings"] = json!(warnings);
+    }
+    lines.extend(warnings);
     let exit = if lost.is_empty() { CliExit::Success } else { CliExit::Incomplete };
-    let value = json!({"backup": id, "bytes": bytes, "catching_up": catching_up, "decides": is_active, "lost": lost,
-        "restored_time": restored_time, "place": address.to_string()});
-    CommandOutput { exit, ..CommandOutput::new(value, text) }
+    CommandOutput { exit, ..CommandOutput::new(value, lines.join("\n")) }
+}
+
+fn describe_undone_merges(input: &RestoreInput) -> Option<String> {
+    let undone = input.later.undone_merges();
+    let count = undone.len();
+    let named: Vec<_> = undone.take(NAMED_MERGES_MAX).map(|[one, other]| format!("{one} + {other}")).collect();
+    let more = if count > named.len() { ", …" } else { "" };
+    (count > 0).then(|| {
+        format!(
+            "the backup lacks {}. Repeat the correct ones with `baton customer merge`: {}{more}",
+            counted(count, "later merge"),
+            named.join(", ")
+        )
+    })
 }
 
 /// Refuses a cluster that cannot take the backup, before anything is written.

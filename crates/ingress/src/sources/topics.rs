@@ -90,7 +90,7 @@ impl SourceRuntime {
         for attempt in 0..RELEASE_ATTEMPTS {
             sleep(RELEASE_AFTER * 2_u32.pow(attempt)).await;
             if reads_topic(self.customers.definitions.newest().current(), &source, &topic)
-                || self.customers.system.topology().restore_source.is_rehearsal
+                || self.customers.system.topology().is_isolated()
             {
                 return;
             }
@@ -101,8 +101,8 @@ impl SourceRuntime {
 
     fn topic_of(&self, source: &Source) -> Option<(BrokerTopic, Arc<dyn Broker>)> {
         let SourceOrigin::Topic(topic) = &source.origin else { return None };
-        let is_rehearsal = self.customers.system.topology().restore_source.is_rehearsal;
-        let broker = self.credentials.broker(topic).ok().filter(|_| !source.is_paused && !is_rehearsal)?;
+        let is_isolated = self.customers.system.topology().is_isolated();
+        let broker = self.credentials.broker(topic).ok().filter(|_| !source.is_paused && !is_isolated)?;
         Some((topic.clone(), Arc::clone(broker)))
     }
 

@@ -1,17 +1,15 @@
-//! The archives from which a restored cluster descends. Nothing deletes them, and they keep the customers who are
-//! erased later, so health names each until an operator has deleted it. One that has more than this cluster got from it
-//! shows that data was lost, and one that grows shows that two clusters are running.
+//! The archives of the clusters that this one has replaced.
+//!
+//! Once this cluster is released, it marks each as replaced, in case the release could not. Their data then expires like
+//! an older base, so that erased customers do not stay there. One that has more than this cluster got from it is kept
+//! and reported instead, because it may have the only copy of some opt-outs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_backup::ArchiveHead;
-use baton_backup::archive::ArchiveRound;
-use baton_control::system::audit::AuditedCall;
-use baton_control::system::update::TopologyUpdate;
-use baton_model::kill_switch::KillSwitchScope;
-use baton_model::profile::SendingPause;
-use baton_rpc::audit_actor::AuditActor;
+use baton_backup::archive::{self, ArchiveRound, ClusterArchive, Successor};
+use baton_backup::{BackupErrorKind, StoreDirectory};
+use baton_model::format::DataFormat;
 use tokio::time::sleep;
 
 use super::{Archiver, IDLE_INTERVALS, Result};
@@ -20,135 +18,137 @@ use crate::lock;
 /// How a predecessor compares with what this cluster got from it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum PredecessorState {
+    /// It waits for its retention to end.
     Replaced,
-    /// It has later data.
-    Ahead,
-    /// It has grown since the last look.
-    Growing,
+    /// It has later data, up to this round.
+    Ahead(u64),
+    /// It has grown to this round since the last look.
+    Growing(u64),
+    /// Its data is deleted.
+    Gone,
 }
 
 impl Archiver {
-    /// The predecessors that still exist. Only the controller reports them.
+    /// The predecessors that have data which this cluster lacks. Only the controller reports them.
     pub fn warnings(&self) -> Vec<String> {
-        let replaced = self.predecessors_in(PredecessorState::Replaced).into_iter().map(|address| {
+        let warning = |address| {
             format!(
-                "the earlier archive {address} never expires, and keeps customers who are erased later: delete it once \
-                 no cluster writes to it, and `baton backup verify` passes for the current one"
-            )
-        });
-        let ahead = self.predecessors_in(PredecessorState::Ahead).into_iter().map(|address| {
-            format!(
-                "the archive {address} has later data that this cluster lacks, which may include opt-outs: unless that \
-                 is intended, stop sending with the kill switch and restore that archive instead"
-            )
-        });
-        ahead.chain(replaced).collect()
-    }
-
-    /// The predecessors to which a cluster still writes.
-    pub fn problems(&self) -> Vec<String> {
-        let problem = |address| {
-            format!(
-                "another cluster with the same customers is running, and writes to {address}: stop one of the two, \
-                 because both send messages"
+                "the archive {address} has later data that this cluster lacks, which may include opt-outs. It does not \
+                 expire: import your providers' lists and repeat the erasures since then, and then delete its \
+                 directories `base` and `log`"
             )
         };
-        self.predecessors_in(PredecessorState::Growing).into_iter().map(problem).collect()
+        self.predecessors_in(|state| matches!(state, PredecessorState::Ahead(_))).into_iter().map(warning).collect()
     }
 
-    /// Pauses the channels, because `archive` has continued without this cluster. This one runs on a copy of the disks,
-    /// so it would repeat messages, and lacks the opt-outs since the copy.
-    ///
-    /// A switch is often on in a copy, and the operator expects to turn it off. So the switch for everything is used
-    /// only to cover a channel that has another switch.
-    pub(super) async fn pause_sending(&self, archive: &str) -> Result<()> {
-        let system = &self.customers.system;
-        let now = self.customers.clock.now();
-        let channels = self.customers.definitions.newest().current().taxonomy.channels.clone();
-        let mut scopes: Vec<_> = channels.into_keys().map(KillSwitchScope::Channel).collect();
-        // An operator's switch also stops transactional messages, and must not be replaced.
-        let on = system.kill_switches(now);
-        if on.iter().any(|switch| scopes.contains(&switch.scope) && switch.hold.by.as_str() != SendingPause::BY_ARCHIVE)
-        {
-            scopes.push(KillSwitchScope::Everything);
-        }
-        scopes.retain(|scope| on.iter().all(|switch| switch.scope != *scope));
-        let by = AuditActor::component(SendingPause::BY_ARCHIVE);
-        let reason = format!(
-            "this cluster runs on an earlier copy of its disks, and may lack opt-outs that {} has; transactional \
-             messages are still sent",
-            self.address_of(archive)
-        );
-        let pause = SendingPause { by: by.owner()?, reason, since: now, until: None };
-        let turn_on = |update: &mut TopologyUpdate| {
-            for scope in &scopes {
-                update.set_kill_switch(scope, Some(pause.clone()), now);
-            }
-            Ok(())
-        };
-        Ok(system.administer(AuditedCall::new("kill-switch channels", &by), turn_on).await?)
+    /// The predecessors to which a cluster still writes. A release before data format 11 ignores their marks.
+    pub(super) fn running_predecessors(&self) -> impl Iterator<Item = String> {
+        self.predecessors_in(|state| matches!(state, PredecessorState::Growing(_))).into_iter().map(|address| {
+            format!("another cluster with the same customers is running, and writes to {address}: stop one of the two")
+        })
     }
 
-    fn predecessors_in(&self, wanted: PredecessorState) -> Vec<String> {
+    fn predecessors_in(&self, is_wanted: impl Fn(PredecessorState) -> bool) -> Vec<String> {
         let is_controller = self.customers.system.leader_term().is_some();
         let all = lock(&self.predecessors);
         all.iter()
-            .filter(|(_, state)| is_controller && **state == wanted)
-            .map(|(name, _)| self.address_of(name))
+            .filter(|(_, state)| is_controller && is_wanted(**state))
+            .map(|(address, _)| address.clone())
             .collect()
     }
 
-    /// Completes the first round of a restored cluster with its lineage, and with the archives of that lineage in its
-    /// location.
-    pub(super) async fn add_predecessors(&self, first: &mut ArchiveRound) -> Result<()> {
+    /// Completes the first round of an archive with the cluster's lineage, and with the archives that it replaces.
+    pub(super) fn add_predecessors(&self, first: &mut ArchiveRound) {
         let topology = self.customers.system.topology();
-        let Some(lineage) = topology.restoration.as_ref().map(|restoration| restoration.lineage.to_string()) else {
-            return Ok(());
-        };
-        let source = topology.restore_source.archive.as_ref();
-        for ArchiveHead { round, .. } in ArchiveHead::all_in(self.location().await?).await? {
-            let restored = source.filter(|(address, _)| address.rsplit('/').next() == Some(&round.archive));
-            if restored.is_some() || *round.lineage.as_ref().unwrap_or(&round.cluster) == lineage {
-                // A backup of survivors has no time, and is as new as any archive can be.
-                let restored_time = topology.restore_source.restored_time;
-                let is_newer = restored_time.is_some() && round.restorable_time > restored_time;
-                let last = restored.map_or(if is_newer { 0 } else { round.number }, |(_, last)| *last);
-                first.predecessors.insert(round.archive, last);
-            }
+        first.lineage = topology.restoration.as_ref().map(|restoration| restoration.lineage.to_string());
+        let source = &topology.restore_source;
+        for (address, last) in source.archive.clone().into_iter().chain(source.replaced_archives.clone()) {
+            first.predecessors.extend(archive::name_in(&address).map(|name| (name.to_owned(), last)));
         }
-        first.lineage = Some(lineage);
-        Ok(())
+        let reached = source.replaced_archives.iter().filter(|(_, last)| **last > 0);
+        first.needed_predecessors.extend(reached.map(|(address, _)| address.clone()));
     }
 
     pub(super) async fn watch_predecessors(self: Arc<Self>) -> Result<()> {
-        let mut watched = String::new();
-        let mut inherited = BTreeMap::new();
-        let mut seen = BTreeMap::new();
-        loop {
-            if let Some(round) = self.stored_round().await?.filter(|round| round.archive != watched) {
-                watched = round.archive;
-                inherited = round.predecessors;
+        let system = &self.customers.system;
+        let mut last_look = None;
+        for tick in 0_u32.. {
+            if let Some(round) = self.stored_round().await?.filter(|_| system.may_archive()) {
+                let is_released = system.topology().catch_up().is_none();
+                let has_outlived = round.has_outlived_predecessors(system.now(), self.retention());
+                let occasion = Some((tick / IDLE_INTERVALS, round.archive.clone(), is_released, has_outlived));
+                if std::mem::replace(&mut last_look, occasion.clone()) != occasion {
+                    self.look_after_all(&round, is_released, has_outlived).await?;
+                }
             }
-            if !inherited.is_empty() {
-                let present = self.location().await?.subdirectories().await?;
-                inherited.retain(|name, _| present.contains(name));
-            }
-            let mut found = BTreeMap::new();
-            for (name, last) in &inherited {
-                // A predecessor may be damaged or partly deleted.
-                let newest = self.open(name).await?.newest_round().await.map_or(0, |round| round.number);
-                let has_grown = seen.insert(name.clone(), newest).is_some_and(|before| newest > before);
-                let state = if has_grown {
-                    PredecessorState::Growing
-                } else if newest > *last {
-                    PredecessorState::Ahead
-                } else {
-                    PredecessorState::Replaced
-                };
-                found.insert(name.clone(), state);
-            }
-            *lock(&self.predecessors) = found;
-            sleep(self.interval() * if inherited.is_empty() { 1 } else { IDLE_INTERVALS }).await;
+            sleep(self.interval()).await;
         }
+        Ok(())
+    }
+
+    /// One predecessor that cannot be reached does not hold up the others.
+    async fn look_after_all(&self, round: &ArchiveRound, is_released: bool, has_outlived: bool) -> Result<()> {
+        let replaced = self.customers.system.topology().restore_source.replaced_archives.clone();
+        let mut all: BTreeMap<_, _> =
+            round.predecessors.iter().map(|(name, last)| (self.address_of(name), *last)).collect();
+        all.extend(replaced.clone());
+        // An earlier release may still control the cluster, and promises to keep these archives.
+        let may_expire = is_released && has_outlived && self.customers.system.format() >= DataFormat::REPLACED_ARCHIVES;
+        let mut failure = Ok(());
+        for (address, last) in all {
+            let before = lock(&self.predecessors).get(&address).copied();
+            if before == Some(PredecessorState::Gone) {
+                continue;
+            }
+            let must_mark = is_released && replaced.contains_key(&address);
+            match self.look_after(&address, last, before, round, must_mark, may_expire).await {
+                Ok(state) => drop(lock(&self.predecessors).insert(address, state)),
+                Err(error) => {
+                    failure = Err(format!("cannot mark or expire the earlier archive {address}: {error}").into())
+                }
+            }
+        }
+        failure
+    }
+
+    async fn look_after(
+        &self,
+        address: &str,
+        last: u64,
+        before: Option<PredecessorState>,
+        own: &ArchiveRound,
+        must_mark: bool,
+        may_expire: bool,
+    ) -> Result<PredecessorState> {
+        let archive = match StoreDirectory::open(&address.parse()?, &self.target.server).await {
+            // Its volume may come back.
+            Err(error) if error.kind == BackupErrorKind::NotFound => return Ok(PredecessorState::Replaced),
+            location => ClusterArchive { location: location? },
+        };
+        let newest = archive.newest_number().await?;
+        let has_data = !archive.location.subdirectories().await?.is_empty();
+        let expires = may_expire && newest <= last;
+        if has_data && (must_mark || expires) {
+            let topology = self.customers.system.topology();
+            let catch_up = topology.restoration.as_ref().and_then(|restoration| restoration.catch_up);
+            let own_address =
+                own.restorable_time.map_or_else(|| self.location_address(), |_| self.address_of(&own.archive));
+            let restored_at = catch_up.map_or_default(|catch_up| catch_up.since);
+            archive
+                .supersede(&Successor { cluster: own.cluster.clone(), restored_at, archive: Some(own_address) })
+                .await?;
+        }
+        if has_data && expires {
+            archive.delete_data().await?;
+            tracing::info!(archive = address, "deleted the data of the earlier archive, which has expired");
+        }
+        Ok(match before {
+            _ if expires => PredecessorState::Gone,
+            _ if newest <= last => PredecessorState::Replaced,
+            Some(PredecessorState::Ahead(seen) | PredecessorState::Growing(seen)) if newest > seen => {
+                PredecessorState::Growing(newest)
+            }
+            _ => PredecessorState::Ahead(newest),
+        })
     }
 }

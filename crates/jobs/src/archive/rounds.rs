@@ -6,14 +6,21 @@
 //!
 //! A round is skipped if no group has changed. The archive then has everything up to that moment, and only its status
 //! advances.
+//!
+//! Each interval begins with a look at the archive, which shows whether another cluster has replaced this one or has
+//! continued without it. After a cold start, nothing is sent before the first such look.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_backup::StoreDirectory;
 use baton_backup::archive::{AppendOutcome, ArchiveRound, ArchiveSchedule, ClusterArchive, RoundReport};
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
+use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::NodeRecord;
 use baton_storage::records::archive::{ArchiveStatus, round_write, status_write};
 use baton_storage::records::splits::SplitRecord;
@@ -32,15 +39,28 @@ const STEP_MAX: Duration = Duration::from_secs(30);
 impl Archiver {
     pub(super) async fn run_rounds(self: Arc<Self>) -> Result<()> {
         let system = &self.customers.system;
+        self.confirm(system.group()).await?;
+        system.refresh().await?;
+        let stored = self.stored_round().await?;
+        if stored.is_none() || !system.may_archive() {
+            system.end_archive_check().await?;
+        }
         while !system.may_archive() {
             sleep(POLL_EVERY).await;
         }
-        self.confirm(system.group()).await?;
-        system.refresh().await?;
-        let mut round = match self.stored_round().await? {
+        let mut round = match stored {
             Some(round) => round,
             None => self.begin(None).await?,
         };
+        if let Some(archive) = with_timeout(self.find(&round.archive)).await? {
+            if with_timeout(self.stop_if_replaced(&archive)).await? {
+                return Ok(());
+            }
+            if with_timeout(async { Ok(archive.newest_number().await?) }).await? > round.number {
+                self.fall_behind(&round, round.number).await?;
+                round = self.begin(Some(&round)).await?;
+            }
+        }
         let mut problem = String::new();
         let mut due = Instant::now();
         let mut was_idle = false;
@@ -49,12 +69,18 @@ impl Archiver {
                 round = self.begin(Some(&round)).await?;
                 continue;
             };
+            system.end_archive_check().await?;
             self.store_status(&round, round.restorable_time, problem).await?;
             let mut next = loop {
                 if !round.has_backlog() {
                     sleep_until(due).await;
                 }
                 due = Instant::now() + self.interval();
+                if with_timeout(self.stop_if_replaced(&archive)).await? {
+                    return Ok(());
+                }
+                let heartbeat = archive.write_heartbeat(system.now(), self.target.config.interval_seconds);
+                with_timeout(async { Ok(heartbeat.await?) }).await?;
                 let next = self.next_round(&round);
                 let is_idle = self.is_idle(&archive, &round, &next).await?;
                 // A restore takes the offsets of sources from the last round but one, so the first idle round is kept.
@@ -76,12 +102,45 @@ impl Archiver {
     pub(super) async fn expire(self: Arc<Self>) -> Result<()> {
         let mut expired = 0;
         loop {
-            if let Some(round) = self.stored_round().await?.filter(|round| round.first_retained() != expired) {
+            let round = self.stored_round().await?.filter(|_| self.customers.system.may_archive());
+            if let Some(round) = round.filter(|round| round.first_retained() != expired) {
                 expired = round.first_retained();
                 self.open(&round.archive).await?.expire(expired).await?;
             }
             sleep(self.interval()).await;
         }
+    }
+
+    /// Returns whether the archive names a successor, and if so stops this cluster for good.
+    async fn stop_if_replaced(&self, archive: &ClusterArchive) -> Result<bool> {
+        let Some(successor) = archive.successors().await?.pop() else { return Ok(false) };
+        tracing::error!(successor = successor.cluster, "a restored cluster has replaced this one: stop its nodes");
+        self.customers.system.record_successor(&successor.cluster).await?;
+        self.customers.system.end_archive_check().await?;
+        Ok(true)
+    }
+
+    /// Begins a catch-up, because the archive of `round` has continued without this cluster after the round `last`.
+    /// This one runs on a copy of the disks, so it would repeat messages, and lacks the opt-outs since the copy.
+    async fn fall_behind(&self, round: &ArchiveRound, last: u64) -> Result<()> {
+        let system = &self.customers.system;
+        self.confirm(system.group()).await?;
+        if self.stored_round().await?.as_ref() != Some(round) {
+            return Err("another controller has continued the archive".into());
+        }
+        let address = self.address_of(&round.archive);
+        tracing::error!(
+            archive = address,
+            "this cluster is behind its archive, and sends nothing: restore the archive"
+        );
+        let now = self.customers.clock.now();
+        let backup_at = round.groups.values().map(|group| group.position.at).max().unwrap_or(now).min(now);
+        let begin = |update: &mut TopologyUpdate| {
+            update.fall_behind_archive(address, last, backup_at, now);
+            Ok(())
+        };
+        system.administer(AuditedCall::new("catch-up", &AuditActor::component("archive")), begin).await?;
+        Ok(system.end_archive_check().await?)
     }
 
     /// Stores a committed manifest in the archive. Returns `None` if another archive must be begun.
@@ -98,7 +157,7 @@ impl Archiver {
         let reason = match outcome {
             AppendOutcome::Stored => return Ok(archive),
             AppendOutcome::Taken => {
-                self.pause_sending(&round.archive).await?;
+                self.fall_behind(round, round.number - 1).await?;
                 "another cluster writes to this one"
             }
             AppendOutcome::Gone if round.number == 0 || has_moved || is_requested => "this one is not in the location",
@@ -114,10 +173,13 @@ impl Archiver {
         let schedule = ArchiveSchedule {
             base_every: SignedDuration::from_hours(config.base_hours.into()),
             base_requested: self.base_requested(),
-            retention: SignedDuration::from_hours(24 * i64::from(config.keep_days)),
+            retention: self.retention(),
             recipients: self.target.recipients.names.clone(),
         };
         let mut next = round.next(self.customers.system.now(), &schedule);
+        if self.customers.system.format() >= DataFormat::REPLACED_ARCHIVES {
+            next.address = Some(self.address_of(&round.archive));
+        }
         let topology = self.customers.system.topology();
         let group_of = |shard| RaftGroup::Shard(shard).number();
         let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
@@ -196,17 +258,15 @@ impl Archiver {
     /// Begins an archive. Only this creates directories.
     async fn begin(&self, previous: Option<&ArchiveRound>) -> Result<ArchiveRound> {
         let mut round = ArchiveRound::begin(self.customers.cluster.to_string(), self.customers.system.now());
+        if let Some(previous) = previous {
+            round.predecessors.clone_from(&previous.predecessors);
+            // Its last round could not be stored there.
+            round.predecessors.insert(previous.archive.clone(), previous.number.saturating_sub(1));
+        }
+        self.add_predecessors(&mut round);
         self.store_status(&round, None, String::new()).await?;
         with_timeout(async {
             let location = StoreDirectory::open_or_create(&self.target.address, &self.target.server).await?;
-            if let Some(previous) = previous {
-                round.lineage.clone_from(&previous.lineage);
-                round.predecessors.clone_from(&previous.predecessors);
-                // Its last round could not be stored there.
-                round.predecessors.insert(previous.archive.clone(), previous.number.saturating_sub(1));
-            } else {
-                self.add_predecessors(&mut round).await?;
-            }
             Ok(location.subdirectory(&round.archive).prepare()?)
         })
         .await?;

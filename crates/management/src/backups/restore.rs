@@ -200,12 +200,15 @@ impl BackupService {
             let now = self.clock.now();
             let call = AuditedCall::new(format!("restore {}", piece.backup), &piece.by);
             let restore = |placing: &mut TopologyUpdate| {
-                placing.end_restore(piece.cluster, piece.backup_at, &switches, now);
+                placing.begin_catch_up(piece.cluster, piece.backup_at, now);
                 placing.restore_kill_switches(switches, now);
                 placing.note_profiles_of(piece.format);
                 Ok(())
             };
             self.system.administer(call, restore).await?;
+            if version == DefinitionsVersion(0) {
+                self.system.record_use_without_documents().await?;
+            }
         }
         let mut writer = self.system.writer().await.map_err(ClusterError::unavailable)?;
         if writer.version() > DefinitionsVersion(0) {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::AuditedCall;
+use baton_control::system::fencing::ArchiveCheck;
 use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, DeliveryPermit};
 use baton_model::budget::BudgetAccount;
@@ -51,13 +52,29 @@ impl ClusterService {
         request: pb::ReleaseRestoreRequest,
         by: &AuditActor,
     ) -> Result<pb::ReleaseRestoreResponse, RpcError> {
+        let topology = self.system.topology();
+        if topology.archive_check == ArchiveCheck::Overdue && topology.catch_up().is_none() && !topology.is_isolated() {
+            if !request.dry_run {
+                let call = AuditedCall::new("release", by);
+                self.system.record_audit(call, "archive check".to_owned(), "overridden".to_owned()).await?;
+                self.system.end_archive_check().await?;
+            }
+            return Ok(pb::ReleaseRestoreResponse {});
+        }
         let failed_at = request::parse_optional_timestamp("failure_time", request.failure_time)?
             .ok_or_else(|| invalid_field("failure_time", "is required"))?;
         let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
         let continued = parse_journeys(&request.continued_journeys)?;
         let budget_writes = self.charge_budgets(parse_spending(request.lost_spending)?).await?;
+        if request.dry_run {
+            topology.check_release(finish, &continued)?;
+            return Ok(pb::ReleaseRestoreResponse {});
+        }
         let call = AuditedCall::new("release", by);
         self.system.administer(call, |placing| placing.release_restore(finish, continued, budget_writes)).await?;
+        if topology.archive_check == ArchiveCheck::Overdue {
+            self.system.end_archive_check().await?;
+        }
         Ok(pb::ReleaseRestoreResponse {})
     }
 
@@ -90,7 +107,21 @@ impl ClusterService {
         let drop_before = request::parse_optional_timestamp("drop_before", request.get_ref().drop_before)?;
         let here = self.preview_led(drop_before, parse_journeys(&request.get_ref().continued_journeys)?);
         let there = method!(ClusterServiceClient::preview_catch_up);
-        self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await
+        let all = self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts)));
+        let mut preview: pb::CatchUpPreview = all.await?;
+        let library = self.customers.definitions.newest();
+        let documents = library.current();
+        for step in &mut preview.messages {
+            let journey = step.journey.parse().ok().and_then(|id: JourneyId| documents.journeys.get(&id));
+            step.broadcast = journey.is_some_and(|journey| journey.entry.broadcast().is_some());
+            let channel = step.channel.parse().ok().and_then(|id: ChannelId| documents.taxonomy.channels.get(&id));
+            step.at_most_once = channel.is_some_and(|channel| channel.at_most_once == Some(true));
+        }
+        let topology = self.system.topology();
+        if topology.catch_up().is_some() {
+            preview.api_keys = topology.keyring.keys.keys().map(ToString::to_string).collect();
+        }
+        Ok(preview)
     }
 
     /// What finishing now would do in the shards that this node leads.
@@ -103,8 +134,8 @@ impl ClusterService {
         let catch_up_of =
             |shard| topology.catch_up().or(topology.unreleased_rebuild(shard).map(|rebuild| rebuild.catch_up));
         if topology.shards.keys().all(|shard| catch_up_of(*shard).is_none()) {
-            let reason = "the cluster is not catching up: a catch-up begins only with a restore that turns on the \
-                          kill switch for everything, or with the rebuild of a shard";
+            let reason =
+                "the cluster is not catching up: a catch-up begins with a restore, or with the rebuild of a shard";
             return Err(ClusterError::refused(reason).into());
         }
         let mut preview = CatchUpPreview::default();
@@ -251,9 +282,10 @@ fn to_pb(
             defer: counted.defer,
             first_due_time: counted.first_due.map(instant::to_pb),
             customer_ids: counted.customers.iter().map(ToString::to_string).collect(),
+            ..Default::default()
         }
     });
-    pb::CatchUpPreview { events, undated_events, skipped_customers, messages: messages.collect() }
+    pb::CatchUpPreview { events, undated_events, skipped_customers, messages: messages.collect(), api_keys: Vec::new() }
 }
 
 fn sum(previews: Vec<pb::CatchUpPreview>) -> pb::CatchUpPreview {

@@ -2,14 +2,13 @@
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
-use baton_model::catch_up::CatchUpFinish;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::profile::SendingPause;
 use baton_model::text_id::{ChannelId, JourneyId};
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
-use baton_rpc::request::{self, invalid_field};
+use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -23,7 +22,7 @@ impl ClusterService {
         request: pb::SetKillSwitchRequest,
         by: &AuditActor,
     ) -> Result<pb::KillSwitches, RpcError> {
-        let pb::SetKillSwitchRequest { scope, off, reason, duration_ms, drop_before, .. } = request;
+        let pb::SetKillSwitchRequest { scope, off, reason, duration_ms, .. } = request;
         let scope = match scope {
             Some(pb::set_kill_switch_request::Scope::Journey(id)) => {
                 KillSwitchScope::Journey(JourneyId::new(&id).map_err(|error| invalid_field("journey", error))?)
@@ -36,7 +35,6 @@ impl ClusterService {
         };
         let on = if off { None } else { Some(parse_reason(reason)?) };
         let duration = (!off && duration_ms != 0).then(|| parse_duration(duration_ms)).transpose()?;
-        let drop_before = request::parse_optional_timestamp("drop_before", drop_before)?;
         let owner = by.owner()?;
         let now = self.clock.now();
         let off = if on.is_some() { "" } else { " --off" };
@@ -64,10 +62,6 @@ impl ClusterService {
                 );
                 return Err(ClusterError::Refused { reason });
             }
-            placing.finish_catch_up(
-                scope == KillSwitchScope::Everything && hold.is_none(),
-                CatchUpFinish { at: now, drop_before },
-            )?;
             placing.set_kill_switch(&scope, hold, now);
             Ok(())
         };

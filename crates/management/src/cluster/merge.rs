@@ -28,7 +28,8 @@ pub fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster, RpcEr
             Ok(theirs) => {
                 view.definitions_version = view.definitions_version.max(theirs.definitions_version);
                 view.archive = view.archive.or(theirs.archive);
-                if view.definitions_version > 0 {
+                view.awaits_archive |= theirs.awaits_archive;
+                if view.definitions_version > 0 && view.successor.is_empty() {
                     view.restore_wait = pb::RestoreWait::Unspecified.into();
                 } else {
                     view.restore_wait = view.restore_wait.max(theirs.restore_wait);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_control::system::audit;
+use baton_control::system::fencing::ArchiveCheck;
 use baton_control::system::topology::Topology;
 use baton_delivery::provider_health::FailingProvider;
 use baton_jobs::archive::Archiver;
@@ -80,6 +81,10 @@ impl ClusterService {
             archive: self.vitals.archive_age().map(|age| archive_to_pb(topology.archive.clone(), age)),
             restore_source: source_to_pb(topology.restore_source.clone()),
             restore_wait: self.guard.restore_wait().unwrap_or_default().into(),
+            archive_location: self.archiver.as_deref().map_or_default(Archiver::location_address),
+            lineage: topology.restoration.as_ref().map_or_default(|restoration| restoration.lineage.to_string()),
+            successor: topology.successor().unwrap_or_default().to_owned(),
+            awaits_archive: topology.archive_check == ArchiveCheck::Overdue && self.system.leader().is_some(),
         }
     }
 
@@ -233,5 +238,7 @@ fn source_to_pb(source: RestoreSource) -> Option<pb::RestoreSource> {
         unadopted_version: source.unadopted_version.0,
         rehearsal: source.is_rehearsal,
         restored_time: source.restored_time.map(instant::to_pb),
+        replaced_archives: source.replaced_archives.into_iter().collect(),
+        behind_archive: source.is_behind_archive,
     })
 }

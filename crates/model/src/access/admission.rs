@@ -125,6 +125,9 @@ pub enum AccessError {
          publish documents first"
     )]
     AwaitingRestore,
+    /// The call needs customers, which now belong to another cluster.
+    #[error("a restored cluster has replaced this one: send the request there")]
+    Replaced,
     /// The named consumer of the change feed accepts acknowledgements only from this key.
     #[error(
         "consumer `{0}` belongs to API key `{1}`: use that key, read without acknowledging (`baton feed read --peek`), \
@@ -258,6 +261,7 @@ impl AccessError {
             Self::Origin(_) | Self::SecretInPage(_) => "origin",
             Self::StaleKeyring => "out_of_touch",
             Self::AwaitingRestore => "awaiting_restore",
+            Self::Replaced => "cluster_replaced",
             Self::Rate { .. } => "rate",
             Self::Connections => "connections",
             Self::Streams => "streams",

@@ -94,6 +94,9 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     // The job `fitness` allows leading once it has judged this node.
     raft.groups.allow_leading(false);
     let system = system_group::open(&context, &disk, &raft).await?;
+    if archive.is_some() {
+        system.begin_archive_check().await;
+    }
     if let Some(certificates) = &context.guard.certificates {
         renew_certificate(certificates, &context.config, &system);
     }

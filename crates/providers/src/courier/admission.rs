@@ -207,7 +207,7 @@ impl ProviderSlot {
             };
         };
         if self.courier.is_isolated() {
-            let reason = "a rehearsal of a restore uses no provider".to_owned();
+            let reason = "a rehearsal of a restore or a replaced cluster uses no provider".to_owned();
             return AttemptReport { provider: None, outcome: ProviderOutcome::FailedPermanently { reason } };
         }
         self.made_request = true;

@@ -26,6 +26,10 @@ pub struct GroupConfirmation {
     pub has_quorum: bool,
     /// Whether the node has just confirmed that its own copies are current.
     pub is_current: bool,
+    /// Whether the node has yet to learn that its cluster is not behind its archive.
+    pub awaits_archive: bool,
+    /// The index of the last entry that the node has applied.
+    pub applied: u64,
 }
 
 /// Queries the node at `address` about the suppression list's group, or else the system group.
@@ -44,8 +48,9 @@ pub fn confirm<'a>(
         .await
         {
             Ok(Ok(response)) => {
-                let pb::ConfirmResponse { index, digest, has_quorum, is_current } = response.into_inner();
-                Ok(GroupConfirmation { index, digest, has_quorum, is_current })
+                let pb::ConfirmResponse { index, digest, has_quorum, is_current, awaits_archive, applied } =
+                    response.into_inner();
+                Ok(GroupConfirmation { index, digest, has_quorum, is_current, awaits_archive, applied })
             }
             Ok(Err(status)) => Err(status.into()),
             Err(_) => Err(PeerCallError::TimedOut(time_limit)),

@@ -41,8 +41,8 @@ impl Gatekeeper for AllowAll {
         false
     }
 
-    fn awaits_restore(&self) -> bool {
-        false
+    fn restore_refusal(&self) -> Option<AccessError> {
+        None
     }
 
     fn allows_origin(&self, _: &str) -> bool {

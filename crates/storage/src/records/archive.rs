@@ -3,7 +3,10 @@
 //! The archive is a continuous backup: a full copy (*base*) of each shard, followed by numbered *rounds* of changes.
 //!
 //! Keys: kinds 0x69, 0x6a and 0x6b alone, in the system group (the Raft group for cluster-wide state). Values: layout
-//! version 1. Version 2 of the source adds the restored moment and the continued journeys.
+//! version 1. Version 2 of the source adds the restored moment and the continued journeys, and version 3 the
+//! replaced archives.
+
+use std::collections::BTreeMap;
 
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::text_id::JourneyId;
@@ -19,6 +22,9 @@ use super::layout::{decode_row, encode_row, layout_struct};
 
 /// The layout version of a source with the fields of data format 10.
 const WITH_CONTINUED_JOURNEYS: u8 = 2;
+
+/// The layout version of a source with the fields of data format 11.
+const WITH_REPLACED_ARCHIVES: u8 = 3;
 
 /// How far the cluster is archived. The times are by the wall clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,8 +46,7 @@ pub struct ArchiveStatus {
 pub struct RestoreSource {
     /// Whether a restore has begun, which is so for every stored source.
     pub has_begun: bool,
-    /// The address of the archive and its last round, or of the backup and 0. The restore then waits for its release.
-    /// With `None`, only the kill switch for everything begins a catch-up.
+    /// The address of the archive and its last round, or of the backup and 0.
     pub archive: Option<(String, u64)>,
     /// The version of the published documents (journeys, segments and policies) that the old cluster was still rolling
     /// out to its customers, or 0. Restored customers on an older version move to it while they catch up.
@@ -52,11 +57,15 @@ pub struct RestoreSource {
     pub restored_time: Option<Timestamp>,
     /// The journeys whose messages the release has kept, although the old cluster may have sent some.
     pub continued_journeys: Vec<JourneyId>,
+    /// The archives of the clusters that this one replaces: the last round that it has of each, by its address.
+    pub replaced_archives: BTreeMap<String, u64>,
+    /// Whether nothing was restored, and the cluster has found that `archive` has continued without it.
+    pub is_behind_archive: bool,
 }
 
 layout_struct!(ArchiveStatus { address, since, restorable_at, problem, children });
 layout_struct!(RestoreSource { archive, unadopted_version, is_rehearsal } without {
-    has_begun, restored_time, continued_journeys
+    has_begun, restored_time, continued_journeys, replaced_archives, is_behind_archive
 });
 
 /// Returns whether archives include rows of `kind`.
@@ -93,23 +102,30 @@ pub fn round_write(manifest: &str) -> RowWrite {
 pub fn restore_source(records: &dyn Records) -> Result<RestoreSource, ReadRowError> {
     let key = key::prefix(RowKind::RestoreSource);
     let Some(value) = records.get(&key)? else { return Ok(RestoreSource::default()) };
-    let source =
-        if value.first() == Some(&WITH_CONTINUED_JOURNEYS) {
-            decode_row(WITH_CONTINUED_JOURNEYS, &value).map(|(source, (restored_time, continued_journeys))| {
-                RestoreSource { restored_time, continued_journeys, ..source }
+    let with_release =
+        |(source, (restored_time, continued_journeys))| RestoreSource { restored_time, continued_journeys, ..source };
+    let source = match value.first() {
+        Some(&WITH_REPLACED_ARCHIVES) => {
+            decode_row(WITH_REPLACED_ARCHIVES, &value).map(|(earlier, (replaced_archives, is_behind_archive))| {
+                RestoreSource { replaced_archives, is_behind_archive, ..with_release(earlier) }
             })
-        } else {
-            decode_row(VERSION, &value)
-        };
+        }
+        Some(&WITH_CONTINUED_JOURNEYS) => decode_row(WITH_CONTINUED_JOURNEYS, &value).map(with_release),
+        _ => decode_row(VERSION, &value),
+    };
     Ok(RestoreSource { has_begun: true, ..source.map_err(|cause| ReadRowError::row("restore source", &key, cause))? })
 }
 
 /// Returns the write that stores the source of a restore, in the oldest layout that has its fields.
 pub fn restore_source_write(source: &RestoreSource) -> RowWrite {
     let key = key::prefix(RowKind::RestoreSource).into();
-    if source.restored_time.is_none() && source.continued_journeys.is_empty() {
-        return write(key, source);
-    }
     let fields = (source.clone(), (source.restored_time, source.continued_journeys.clone()));
-    RowWrite { key, value: Some(encode_row(WITH_CONTINUED_JOURNEYS, &fields)) }
+    let value = if !source.replaced_archives.is_empty() {
+        encode_row(WITH_REPLACED_ARCHIVES, &(fields, (source.replaced_archives.clone(), source.is_behind_archive)))
+    } else if source.restored_time.is_some() || !source.continued_journeys.is_empty() {
+        encode_row(WITH_CONTINUED_JOURNEYS, &fields)
+    } else {
+        encode_row(VERSION, source)
+    };
+    RowWrite { key, value: Some(value) }
 }

@@ -416,7 +416,11 @@ impl RowKind {
                 ExportHandling::Included,
                 ErasureHandling::Concealed,
             ),
-            Self::NationalNumber | Self::OwnOptOuts | Self::ErasedMessage | Self::KeyHolderTag | Self::BroadcastClaims => {
+            Self::NationalNumber
+            | Self::OwnOptOuts
+            | Self::ErasedMessage
+            | Self::KeyHolderTag
+            | Self::BroadcastClaims => {
                 personal(BackupInclusion::List, MergeHandling::Kept, ExportHandling::Redundant, ErasureHandling::Hashed)
             }
             Self::TokenOwner => {

@@ -12,7 +12,7 @@ pub mod feed;
 mod record;
 mod record_before_11;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
@@ -195,13 +195,37 @@ pub fn unlisted_opt_outs_write(has_any: bool) -> RowWrite {
 /// the one for all shards.
 pub fn backed_up_rows() -> [KeyRange; 3] {
     let of_addresses = KeyRange::between(key::prefix(RowKind::Suppression), copied_write(Some(ShardId(0))).key);
-    [of_addresses, KeyRange::prefix(key::prefix(RowKind::OwnOptOuts)), KeyRange::prefix(key::prefix(RowKind::ErasedMessage))]
+    [
+        of_addresses,
+        KeyRange::prefix(key::prefix(RowKind::OwnOptOuts)),
+        KeyRange::prefix(key::prefix(RowKind::ErasedMessage)),
+    ]
 }
 
 /// Returns [`backed_up_rows`] and the other backed-up key ranges of the list's Raft group.
 pub fn backed_up_group_rows() -> Vec<KeyRange> {
     let others = RowKind::backed_up_in(BackupInclusion::List).skip_while(|kind| *kind != RowKind::SyncedList);
     backed_up_rows().into_iter().chain(others.map(|kind| KeyRange::prefix(key::prefix(kind)))).collect()
+}
+
+/// Returns what a row of another copy, in that format, adds to the list of a restore. Nothing that identifies the
+/// `erased` addresses and tokens is added. The owners of tokens cannot be joined, so only a later copy supplies them.
+pub fn row_to_join(
+    row: RowWrite,
+    format: DataFormat,
+    is_later: bool,
+    erased: &BTreeSet<u128>,
+) -> Result<Option<RowWrite>, ReadRowError> {
+    let is_erased = || last_hash(&row.key).map(|key| erased.contains(&key.0));
+    Ok(match (RowKind::from_key(&row.key), &row.value) {
+        (Some(RowKind::Suppression), Some(value)) if is_erased()? => {
+            let mut record = record::read(&row.key, value)?;
+            record.conceal();
+            Some(RowWrite { value: Some(record::write(&record, format)), key: row.key })
+        }
+        (Some(RowKind::TokenOwner), _) if !is_later || is_erased()? => None,
+        _ => backed_up_rows().iter().any(|range| range.contains(&row.key)).then_some(row),
+    })
 }
 
 /// Reads the record of an address.

@@ -50,6 +50,8 @@ pub struct NodeGauges {
     pub erasure_overdue_seconds: f64,
     /// The age of the newest moment that the archive can restore; 0 without an archive.
     pub archive_age_seconds: f64,
+    /// The age of the newest moment that the archive or a backup can restore; 0 if there has been neither.
+    pub restorable_age_seconds: f64,
     /// How often each background job has failed.
     pub job_failures: BTreeMap<&'static str, u64>,
     /// The jobs that have panicked or keep failing.
@@ -174,7 +176,9 @@ impl GaugeEncoder<'_> {
         let help = "Time since the deadline of the oldest erasure whose data is still on disk; 0 if none is overdue.";
         self.gauge("erasure_overdue", help, Some(&Unit::Seconds), &state.erasure_overdue_seconds)?;
         let help = "Age of the newest moment that the archive can restore; 0 without an archive.";
-        self.gauge("archive_age", help, Some(&Unit::Seconds), &state.archive_age_seconds)
+        self.gauge("archive_age", help, Some(&Unit::Seconds), &state.archive_age_seconds)?;
+        let help = "Age of the newest moment that the archive or a backup can restore; 0 if there has been neither.";
+        self.gauge("restorable_age", help, Some(&Unit::Seconds), &state.restorable_age_seconds)
     }
 
     fn findings(&mut self, state: &NodeGauges) -> fmt::Result {
@@ -186,7 +190,7 @@ impl GaugeEncoder<'_> {
         self.family("stall", help, seconds, stalls)?;
         let help = "Time until timers fire again after a clock was set back.";
         self.gauge("timers_frozen", help, seconds, &state.timers_frozen_seconds)?;
-        let help = "Whether the cluster is waiting for its restore or its release: 1 or 0.";
+        let help = "Whether the cluster is waiting for its restore, release or archive, or was replaced: 1 or 0.";
         self.gauge("restore_pending", help, None, &flag(state.is_restore_pending))?;
         let switches =
             state.kill_switches.iter().map(|(scope, left)| (ScopeLabel { scope: scope.clone() }, left.as_secs()));

@@ -84,6 +84,7 @@ fn state() -> NodeGauges {
         move_age_seconds: 31.5,
         erasure_overdue_seconds: 60.5,
         archive_age_seconds: 4.5,
+        restorable_age_seconds: 6.5,
         merge_age_seconds: 1.5,
     }
 }
@@ -109,7 +110,7 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 79] = [
         "restore_pending",
         "gauge",
         "",
-        "Whether the cluster is waiting for its restore or its release: 1 or 0.",
+        "Whether the cluster is waiting for its restore, release or archive, or was replaced: 1 or 0.",
         "restore_pending 1",
     ),
     (
@@ -516,6 +517,13 @@ const FAMILIES: [(&str, &str, &str, &str, &str); 79] = [
         "seconds",
         "Age of the newest moment that the archive can restore; 0 without an archive.",
         "archive_age_seconds 4.5",
+    ),
+    (
+        "restorable_age_seconds",
+        "gauge",
+        "seconds",
+        "Age of the newest moment that the archive or a backup can restore; 0 if there has been neither.",
+        "restorable_age_seconds 6.5",
     ),
 ];
 

@@ -24,6 +24,9 @@ use tokio::time::sleep;
 use crate::health::readiness::NodeReadiness;
 use crate::leadership::ShardLeadership;
 
+/// The job run whose occasion is the time at which the last complete backup began.
+pub const LAST_BACKUP: (&str, &str) = ("backup", "");
+
 /// How often the size of the disk is measured.
 const DISK_CHECK_EVERY: Duration = Duration::from_secs(5);
 
@@ -93,6 +96,15 @@ impl NodeVitals {
         (self.has_archive && system.may_archive()).then_some(age)
     }
 
+    /// The age of the newest moment that the archive or a backup can restore. `None` if there has been neither.
+    fn restorable_age(&self) -> Option<Duration> {
+        let system = &self.leadership.system;
+        let topology = system.topology();
+        let backed_up = topology.job_run(LAST_BACKUP.0, LAST_BACKUP.1).and_then(|run| run.occasion.parse().ok());
+        let newest = backed_up.max(topology.archive.as_ref().and_then(|status| status.restorable_at))?;
+        Some(system.now().duration_since(newest).try_into().unwrap_or_default())
+    }
+
     /// Returns the values that are exported as metrics.
     pub fn state(&self) -> NodeGauges {
         let ShardLeadership { system, shards, .. } = &self.leadership;
@@ -117,13 +129,14 @@ impl NodeVitals {
             shards: shards.collect(),
             peers: peers.collect(),
             archive_age_seconds: self.archive_age().unwrap_or_default().as_secs_f64(),
+            restorable_age_seconds: self.restorable_age().unwrap_or_default().as_secs_f64(),
             moves,
             move_age_seconds,
             is_impaired: matches!(self.leadership.fitness(), Fitness::Degraded | Fitness::Unfit),
             stall_seconds: self.longest_stalls(),
             timers_frozen_seconds: self.timers_frozen_for().as_secs_f64(),
             is_restore_pending: self.guard.restore_wait().is_some()
-                || (topology.catch_up().is_some() && !topology.restore_source.is_rehearsal),
+                || (topology.holds_messages() && !topology.restore_source.is_rehearsal),
             kill_switches: self.kill_switches(),
             job_failures: self.readiness.jobs.failure_totals(),
             failing_jobs: self

@@ -13,10 +13,11 @@ use crate::{CliError, CliExit, CommandOutput};
 const DAMAGE_SHOWN_MAX: usize = 20;
 
 /// Describes an archive in a sentence.
-pub(crate) fn describe(ArchiveHead { archive, round }: &ArchiveHead) -> String {
+pub(crate) fn describe(ArchiveHead { archive, round, is_expired, .. }: &ArchiveHead) -> String {
     let address = archive.location.address();
     match round.restorable_time {
         Some(time) => format!("{address} is an archive of cluster {}, up to {time:.3}", round.cluster),
+        None if *is_expired => format!("{address} is an expired archive"),
         None => format!("{address} is an incomplete archive"),
     }
 }
@@ -63,7 +64,7 @@ pub(super) async fn verify(archive: &ClusterArchive, identity: &IdentityArgs) ->
     };
     lines.insert(0, format!("verified {} in {address}: no problems found", HumanBytes(bytes)));
     if identity.is_given() {
-        identity.open(&archive.location, plan.samples()).await?;
+        identity.file().open(&archive.location, plan.samples()).await?;
     } else if !plan.newest.recipients.is_empty() {
         lines.push("the archive is encrypted; add --identity FILE to check that you can decrypt it".to_owned());
     }

@@ -82,7 +82,7 @@ impl BackupVerifyArgs {
             let files = counted(manifest.files().count(), "file");
             let mut text = format!("verified {files} ({bytes}) in {address}: no problems found");
             if self.identity.is_given() {
-                self.identity.open(location, manifest.sample()).await?;
+                self.identity.file().open(location, manifest.sample()).await?;
             } else if !manifest.recipients.is_empty() {
                 text += "\nthe backup is encrypted; add --identity FILE to check that you can decrypt it";
             }

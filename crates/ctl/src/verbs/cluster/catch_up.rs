@@ -20,10 +20,10 @@ impl CatchUpArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let option = self.drop_before.map_or_default(|time| format!(" --drop-before {time}"));
         let cluster = super::fetch_cluster(connection).await?;
-        let command = match (cluster.catch_up, cluster.restore_source) {
-            (None, _) => format!("release SHARD{option}"),
-            (Some(_), None) => format!("kill-switch --everything --off{option}"),
-            (Some(_), Some(_)) => "release --failed-at TIME".to_owned(),
+        let command = if cluster.catch_up.is_some() {
+            "release --failed-at TIME".to_owned()
+        } else {
+            format!("release SHARD{option}")
         };
         let output = build_output(&preview(connection, self.drop_before, Vec::new()).await?);
         Ok(CommandOutput { text: format!("{}\nTo finish: baton cluster {command}", output.text), ..output })
@@ -41,7 +41,7 @@ pub(super) async fn preview(
 }
 
 pub(super) fn build_output(preview: &admin::CatchUpPreview) -> CommandOutput {
-    let admin::CatchUpPreview { events, undated_events, skipped_customers, messages } = preview;
+    let admin::CatchUpPreview { events, undated_events, skipped_customers, messages, api_keys } = preview;
     let rows = messages.iter().map(|of| {
         let [send, drop, defer] = [of.send, of.drop, of.defer].map(|count| count.to_string());
         let due = format_time(of.first_due_time);
@@ -64,6 +64,9 @@ pub(super) fn build_output(preview: &admin::CatchUpPreview) -> CommandOutput {
         (*skipped_customers > 0).then(|| {
             let skipped = counted(skipped_customers, "customer");
             format!("{skipped} {} parked or failing, and not counted.", are(skipped_customers))
+        }),
+        (!api_keys.is_empty()).then(|| {
+            format!("These API keys work: {}. Revoke any that the old cluster no longer accepted.", api_keys.join(", "))
         }),
     ];
     CommandOutput::new(json::from_pb(preview), lines.into_iter().flatten().collect::<Vec<_>>().join("\n"))

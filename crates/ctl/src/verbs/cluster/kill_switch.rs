@@ -1,21 +1,14 @@
 //! `baton cluster kill-switch`
 
-use std::time::Duration;
-
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::set_kill_switch_request::Scope;
-use baton_wire::{catch_up, instant, json, kill_switch};
-use jiff::{SignedDuration, Timestamp};
+use baton_wire::{catch_up, json, kill_switch};
+use jiff::SignedDuration;
 
 use super::fetch_cluster;
 use crate::verbs::by::by;
 use crate::verbs::duration::parse_duration;
-use crate::verbs::polling::poll_until;
 use crate::{CliError, ClusterConnection, CommandOutput};
-
-/// How long the command waits for the shards to apply their stored events after it finishes a catch-up.
-const CATCH_UP_WAIT_MAX: Duration = Duration::from_mins(1);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Pause or resume sending, or list the active kill switches.
 #[derive(Debug, clap::Args)]
@@ -31,13 +24,8 @@ pub struct KillSwitchArgs {
     #[arg(long)]
     everything: bool,
     /// Turn the kill switch off and release everything that is waiting
-    ///
-    /// With `--everything`, this also finishes the catch-up after a restore.
     #[arg(long, requires = "scope", conflicts_with_all = ["reason", "duration"])]
     off: bool,
-    /// Cut-off time (RFC 3339) for finishing a catch-up; messages that were due earlier are not sent
-    #[arg(long, value_name = "TIME", requires = "off", conflicts_with_all = ["journey", "channel"])]
-    drop_before: Option<Timestamp>,
     /// Reason for the pause
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     reason: String,
@@ -51,7 +39,7 @@ pub struct KillSwitchArgs {
 
 impl KillSwitchArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { journey, channel, everything, off, drop_before, reason, duration, by } = self;
+        let Self { journey, channel, everything, off, reason, duration, by } = self;
         let scope = journey.map(Scope::Journey).or(channel.map(Scope::Channel));
         let scope = scope.or(everything.then_some(Scope::Everything(true)));
         if scope.is_none() {
@@ -60,15 +48,8 @@ impl KillSwitchArgs {
             return Ok(build_output(&admin::KillSwitches { switches: cluster.kill_switches }, catch_up));
         }
         let duration_ms = duration.map_or(0, |duration| i64::try_from(duration.as_millis()).unwrap_or(i64::MAX).max(1));
-        let drop_before = drop_before.map(instant::to_pb);
-        let request = admin::SetKillSwitchRequest { by, scope, off, reason, duration_ms, drop_before };
+        let request = admin::SetKillSwitchRequest { by, scope, off, reason, duration_ms };
         let call = async |node: baton_client::Node, request| node.cluster().set_kill_switch(request).await;
-        let before = if everything && off { fetch_cluster(connection).await.ok() } else { None };
-        let finding = before.as_ref().and_then(catch_up::finding);
-        // A kill switch alone does not end a catch-up that waits for its release.
-        let is_release = everything
-            && off
-            && (drop_before.is_some() || before.is_none_or(|cluster| cluster.restore_source.is_none()));
         let switches = match connection.client().ask(request.clone(), call).await {
             // An emergency stop must also work before the nodes are upgraded.
             Err(status) if status.code() == tonic::Code::InvalidArgument => {
@@ -76,28 +57,10 @@ impl KillSwitchArgs {
             }
             result => result?,
         };
-        Ok(build_output(
-            &switches,
-            if is_release {
-                await_catch_up(connection, finding.is_some()).await
-            } else {
-                finding.map(|finding| finding.text)
-            },
-        ))
+        // Turning a switch off does not end a catch-up.
+        let cluster = if off { fetch_cluster(connection).await.ok() } else { None };
+        Ok(build_output(&switches, cluster.as_ref().and_then(catch_up::finding).map(|finding| finding.text)))
     }
-}
-
-/// Waits for the shards to apply the events of a catch-up. Returns a status line, or `None` if there was no catch-up or
-/// the status is unavailable.
-pub(super) async fn await_catch_up(connection: &ClusterConnection, mut was_catching_up: bool) -> Option<String> {
-    let fetch = || async { Ok(catch_up::finding(&fetch_cluster(connection).await?).map(|finding| finding.text)) };
-    let status = poll_until(CATCH_UP_WAIT_MAX, POLL_INTERVAL, fetch, |status: &Option<String>| {
-        was_catching_up |= status.is_some();
-        status.is_none()
-    });
-    // The switch is off, whether or not the cluster can be viewed.
-    let status = status.await.ok()?;
-    status.or_else(|| was_catching_up.then(|| "the catch-up is finished".to_owned()))
 }
 
 fn build_output(switches: &admin::KillSwitches, catch_up: Option<String>) -> CommandOutput {

@@ -1,27 +1,21 @@
 //! Sends the pieces (chunks of rows) of a backup to the shards that need them.
 
-use baton_model::plural::counted;
-use baton_model::time::{CLOCK_SKEW_MAX, saturating_add};
+use baton_backup::restore::RestoreInput;
+use baton_backup::{BackupPart, PieceStream};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::admin::v1::restore_piece_request::Stage;
-use futures::future::{ready, try_join_all};
-use futures::{StreamExt, TryStreamExt};
+use futures::TryStreamExt;
+use futures::future::try_join_all;
 use indicatif::ProgressBar;
 use tokio::sync::Mutex;
 
-use super::input::RestoreInput;
 use crate::{CliError, ClusterConnection};
-use baton_backup::archive::{OptOutReplay, only_opt_outs, visit_rows};
-use baton_backup::{BackupPart, PieceStream};
-
-/// How many undone merges a warning names, so that it fits on a screen.
-const NAMED_MERGES_MAX: usize = 100;
 
 /// Sends one backup to one cluster.
 pub(super) struct PieceSender<'a> {
     connection: &'a ClusterConnection,
-    pub(super) from: &'a RestoreInput,
+    from: &'a RestoreInput,
     by: &'a str,
     shard_count: u32,
     /// One lock for each shard of the cluster, because a shard refuses concurrent pieces.
@@ -38,39 +32,17 @@ impl<'a> PieceSender<'a> {
         Self { connection, from, by, shard_count, shard_locks: (0..shard_count).map(|_| Mutex::new(())).collect() }
     }
 
-    /// Restores a shard or the documents.
-    pub(super) async fn restore(&self, part: &BackupPart, bar: &ProgressBar) -> Result<(), CliError> {
-        self.send_all(self.from.pieces(part), self.request(part), bar).await?;
-        self.send_all(
-            self.from.supplement_to(part),
-            admin::RestorePieceRequest { supplement: true, ..self.request(part) },
-            bar,
-        )
-        .await
+    pub(super) async fn restore_shard(&self, part: &BackupPart, bar: &ProgressBar) -> Result<(), CliError> {
+        self.send_all(self.from.base.pieces(part), self.request(part), bar).await?;
+        let request = admin::RestorePieceRequest { supplement: true, ..self.request(part) };
+        self.send_all(self.from.additions_to(part), request, bar).await
     }
 
-    /// Adds the opt-outs that customers have in the newer backup, after the shards have been restored. An older
-    /// backup is restored because of bad data or damage, so opt-ins are left out, and a shard that cannot be read only
-    /// adds a warning to the result.
-    pub(super) async fn restore_newer_opt_outs(&self) -> Result<Vec<String>, CliError> {
-        let shards = self.from.backup.manifest.parts.iter().filter(|part| part.shard.is_some());
-        let Some((newer, oldest)) = self.from.newer.as_ref().zip(shards.clone().min_by_key(|part| part.at)) else {
-            return Ok(Vec::new());
-        };
-        let mut replay = OptOutReplay::new(saturating_add(oldest.at, -CLOCK_SKEW_MAX));
-        for (_, pieces) in newer.shards() {
-            // The second reading reports the same damage.
-            let _ = visit_rows(pieces, |row| replay.note_newer(row)).await;
-        }
-        if replay.has_merges() {
-            for part in shards {
-                for pieces in [self.from.pieces(part), self.from.supplement_to(part)] {
-                    visit_rows(pieces, |row| replay.note_older(row)).await?;
-                }
-            }
-        }
-        let mut warnings = Vec::from_iter(warning_about_merges(&replay));
-        for (origin, pieces) in newer.shards() {
+    /// Adds the opt-outs that customers have in later copies, after the shards have been restored.
+    pub(super) async fn restore_later_opt_outs(&self) -> Result<(), CliError> {
+        let shards = self.from.base.manifest().parts.iter().filter(|part| part.shard.is_some());
+        let Some(oldest) = shards.min_by_key(|part| part.at) else { return Ok(()) };
+        for (origin, pieces) in self.from.later_opt_outs() {
             let request = admin::RestorePieceRequest {
                 shard: Some(origin.shard * self.shard_count / origin.shard_count),
                 origin: Some(origin),
@@ -78,13 +50,9 @@ impl<'a> PieceSender<'a> {
                 supplement: true,
                 ..self.request(oldest)
             };
-            let mut damage = None;
-            let readable = only_opt_outs(pieces, &replay)
-                .scan((), |(), piece| ready(piece.map_err(|error| damage = Some(error)).ok().map(Ok)));
-            self.send_all(readable.boxed_local(), request, &ProgressBar::hidden()).await?;
-            warnings.extend(damage.map(|error| format!("skipped some opt-outs of the newer backup: {error}")));
+            self.send_all(pieces, request, &ProgressBar::hidden()).await?;
         }
-        Ok(warnings)
+        Ok(())
     }
 
     async fn send_all(
@@ -113,7 +81,7 @@ impl<'a> PieceSender<'a> {
         part: &BackupPart,
         bar: &ProgressBar,
     ) -> Result<(admin::RestorePieceRequest, String), CliError> {
-        let mut file = self.from.pieces(part);
+        let mut file = self.from.base.pieces(part);
         let mut request = self.request(part);
         let mut secret_id = String::new();
         request.set_stage(Stage::Data);
@@ -122,7 +90,7 @@ impl<'a> PieceSender<'a> {
             request.rows = rows;
             secret_id = self.send(request.clone()).await?.secret_id;
         }
-        self.send_all(self.from.supplement_to(part), request.clone(), bar).await?;
+        self.send_all(self.from.additions_to(part), request.clone(), bar).await?;
         request.set_stage(Stage::Publish);
         Ok((request, secret_id))
     }
@@ -140,7 +108,7 @@ impl<'a> PieceSender<'a> {
 
     /// The request for the pieces of a part, without rows.
     pub(super) fn request(&self, part: &BackupPart) -> admin::RestorePieceRequest {
-        let manifest = &self.from.backup.manifest;
+        let manifest = self.from.base.manifest();
         // The target cluster has never been split, so its shard ids are consecutive from 0.
         let ids = manifest.shards();
         let position = (0..).zip(&ids).find(|(_, id)| Some(**id) == part.shard).map(|(position, _)| position);
@@ -176,19 +144,4 @@ impl<'a> PieceSender<'a> {
         let call = async |node: baton_client::Node, request| node.backups().restore_piece(request).await;
         Ok(self.connection.client().ask(request, call).await?)
     }
-}
-
-/// The suppression list knows addresses and not persons, so its entries cannot be given to the ids that are separated.
-fn warning_about_merges(replay: &OptOutReplay) -> Option<String> {
-    let undone = replay.undone_merges();
-    let named: Vec<_> = undone.iter().take(NAMED_MERGES_MAX).map(|[one, other]| format!("{one} + {other}")).collect();
-    let more = if undone.len() > named.len() { ", …" } else { "" };
-    (!undone.is_empty()).then(|| {
-        format!(
-            "the backup lacks {}, so an entry of the suppression list no longer applies to the person's other \
-             address. Repeat the correct ones with `baton customer merge`: {}{more}",
-            counted(undone.len(), "later merge"),
-            named.join(", ")
-        )
-    })
 }

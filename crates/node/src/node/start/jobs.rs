@@ -62,6 +62,7 @@ fn membership(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("disk-comparison", api, |api| {
             api.incarnations.clone().run(api.system.clone(), api.peers.clone())
         }),
+        Job::continuous("archive-check", api, |api| api.system.clone().await_archive_check(api.peers.clone())),
         Job::continuous("peer-address", api, |api| {
             api.system.clone().announce_address(api.routing.local_node().peer_address)
         }),
@@ -115,6 +116,7 @@ fn shards(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("adoption", api, |api| {
             adopt_documents(api.system.clone(), api.definitions.clone(), api.shards.clone())
         }),
+        Job::continuous("earlier-customers", &api.customers, baton_jobs::earlier_customers::record),
         Job::continuous("split-copy", &api.customers, baton_worker::split::run),
         Job::continuous("scrub", &api.scrubber, Scrubber::run),
         Job::continuous("preferred-leaders", api, |api| {

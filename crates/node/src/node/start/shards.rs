@@ -72,7 +72,7 @@ pub(super) async fn start(
     let links = Arc::new(MessageLinks { system: Arc::clone(system), url: context.config.public.url.clone() });
     let courier = providers.into_courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;
     let topology = system.watch_topology();
-    courier.isolate_while(move || topology.borrow().restore_source.is_rehearsal);
+    courier.isolate_while(move || topology.borrow().is_isolated());
     let services = CatalogServiceClient::new(Arc::clone(&courier), context.clock());
     let files = AttachmentDownloader::new(Arc::clone(&courier), context.clock());
     let items =

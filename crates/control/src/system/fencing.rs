@@ -1,0 +1,107 @@
+//! Keeps a cluster from sending if another one has replaced it, or if it runs on an earlier copy of its disks.
+//!
+//! Only the archive can show either. After a cold start, the controller therefore reads it before any shard decides.
+//! The result is kept in memory and passed from node to node, so a node that restarts alone needs no archive.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use baton_ports::errors::ClusterError;
+use baton_rpc::peer::PeerChannels;
+use baton_rpc::peer::suppressions::confirm;
+use futures::future::join_all;
+use tokio::time::{Instant, sleep};
+
+use super::SystemGroup;
+use super::topology::Topology;
+
+/// The job run whose occasion is the id of the cluster that has replaced this one.
+const SUCCESSOR: (&str, &str) = ("archive", "successor");
+
+/// After this long without a check, the shards take events again, and only their messages wait.
+const PENDING_MAX: Duration = Duration::from_secs(10);
+
+const POLL_EVERY: Duration = Duration::from_millis(50);
+const CALL_MAX: Duration = Duration::from_millis(500);
+
+/// Whether this node knows how its cluster compares with its archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum ArchiveCheck {
+    /// It does, an operator has overridden the check, or there is no archive.
+    #[default]
+    Done,
+    /// The node has just started. Its shards decide nothing.
+    Pending,
+    /// The check takes too long, probably because the archive is unreachable. No message is sent.
+    Overdue,
+}
+
+impl Topology {
+    /// The id of the cluster that has replaced this one.
+    pub fn successor(&self) -> Option<&str> {
+        self.job_run(SUCCESSOR.0, SUCCESSOR.1).map(|run| run.occasion.as_str())
+    }
+
+    /// Whether the cluster must never use a provider, a broker or an archive, because another one does.
+    pub fn is_isolated(&self) -> bool {
+        self.restore_source.is_rehearsal || self.successor().is_some()
+    }
+
+    /// Whether no message may leave, because the cluster may lack opt-outs that another copy has.
+    pub fn holds_messages(&self) -> bool {
+        self.archive_check != ArchiveCheck::Done || self.catch_up().is_some() || self.successor().is_some()
+    }
+}
+
+impl SystemGroup {
+    /// Records for good that another cluster has replaced this one.
+    pub async fn record_successor(&self, cluster: &str) -> Result<(), ClusterError> {
+        self.record_job_run(SUCCESSOR.0, SUCCESSOR.1, cluster).await
+    }
+
+    /// Ends the wait for the archive on this node. Whatever the check has found must be stored before.
+    pub async fn end_archive_check(&self) -> Result<(), ClusterError> {
+        if self.topology().archive_check != ArchiveCheck::Done {
+            self.refresh().await.map_err(ClusterError::unavailable)?;
+            self.change_archive_check(|_| ArchiveCheck::Done).await;
+        }
+        Ok(())
+    }
+
+    /// Holds decisions and messages from now until the archive has been checked.
+    pub async fn begin_archive_check(&self) {
+        self.change_archive_check(|_| ArchiveCheck::Pending).await;
+    }
+
+    /// Runs until this node has checked the archive, or has learnt from another node that the cluster has.
+    pub async fn await_archive_check(self: Arc<Self>, peers: PeerChannels) -> Result<(), ClusterError> {
+        let deadline = Instant::now() + PENDING_MAX;
+        while self.topology().archive_check != ArchiveCheck::Done {
+            let topology = self.topology();
+            let others = topology.current_nodes().filter(|node| node.node != self.node());
+            let responses = join_all(others.map(|node| confirm(&peers, &node.peer_address, false, CALL_MAX))).await;
+            let applied = self.group().applied().borrow().unwrap_or(0);
+            // This node must have applied whatever the check has stored.
+            if responses.into_iter().flatten().any(|it| it.has_quorum && !it.awaits_archive && it.applied <= applied) {
+                return self.end_archive_check().await;
+            }
+            if Instant::now() >= deadline {
+                let overdue = |check| if check == ArchiveCheck::Pending { ArchiveCheck::Overdue } else { check };
+                self.change_archive_check(overdue).await;
+            }
+            sleep(POLL_EVERY).await;
+        }
+        Ok(())
+    }
+
+    async fn change_archive_check(&self, change: impl FnOnce(ArchiveCheck) -> ArchiveCheck) {
+        let _guard = self.refreshing.lock().await;
+        self.topology.send_if_modified(|topology| {
+            let next = change(topology.archive_check);
+            next != topology.archive_check && {
+                Arc::make_mut(topology).archive_check = next;
+                true
+            }
+        });
+    }
+}
