@@ -20,6 +20,7 @@ tests:
       - {series: 'baton_move_age_seconds{instance="a"}', values: "0x200"}
       - {series: 'baton_erasure_overdue_seconds{instance="a"}', values: "0x200"}
       - {series: 'baton_archive_age_seconds{instance="a"}', values: "0x200"}
+      - {series: 'baton_restorable_age_seconds{instance="a"}', values: "84000+60x100 3600+60x100"}
       - {series: 'baton_merge_age_seconds{instance="a"}', values: "1x200"}
       - {series: 'baton_disk_free_bytes{instance="a"}', values: "800-0.001x200"}
       - {series: 'baton_disk_free_min_bytes{instance="a"}', values: "10x200"}
@@ -237,6 +238,19 @@ tests:
         eval_time: 6m
         exp_samples:
           - {labels: '{alertname="BatonJobFails", name="retention"}', value: 1}
+
+  - name: a nightly backup that has failed, 25 hours after the last one
+    interval: 1m
+    input_series:
+      - {series: 'baton_restorable_age_seconds{instance="a"}', values: "90000+60x70"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS)
+        eval_time: 1h
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="BatonBackupTooOld"}', value: 1}
 
   - name: a restored cluster that nobody has released
     interval: 1m

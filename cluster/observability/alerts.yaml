@@ -39,14 +39,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} has lost its quorum: start the nodes that host its replicas"
-          read: "docs/operations/backup.md#two-of-three-nodes-are-gone"
+          read: "docs/operations/restore.md#two-of-three-nodes-are-gone"
       - alert: BatonClusterWithoutQuorum
         expr: max by (job, cluster) (baton_system_quorum) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The cluster has lost its quorum: documents cannot be published and replicas cannot be moved"
-          read: "docs/operations/backup.md#two-of-three-nodes-are-gone"
+          read: "docs/operations/restore.md#two-of-three-nodes-are-gone"
       - alert: BatonNodeUnreachable
         expr: min by (job, cluster, peer) (baton_peer_reachable) == 0
         for: 2m
@@ -79,7 +79,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A restore from the archive would lose more than two minutes: run `baton cluster health` to see why"
-          read: "docs/operations/archive.md#monitor-the-archive"
+          read: "docs/operations/backup.md#monitor-backups"
+      - alert: BatonBackupTooOld
+        expr: max by (job, cluster) (baton_restorable_age_seconds) > 26 * 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A restore would lose {{ $value | humanizeDuration }} of data: check the backup job and the archive"
+          read: "docs/operations/backup.md#monitor-backups"
       - alert: BatonErasureOverdue
         expr: max by (job, cluster) (baton_erasure_overdue_seconds) > 0
         for: 15m
@@ -156,8 +163,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The cluster sends no messages, because it is waiting for its restore or its release"
-          read: "docs/operations/backup.md#restore-a-cluster"
+          summary: "The cluster sends nothing, because it is empty, unreleased, replaced or cannot check its archive: run `baton cluster health`"
+          read: "docs/operations/restore.md#why-a-cluster-sends-nothing"
       - alert: BatonCallsFail
         expr: >
           sum by (job, cluster) (rate(baton_calls_total{code=~"unavailable|internal|unknown|deadline_exceeded|data_loss"}[5m]))
