@@ -8,7 +8,7 @@
 #     docker compose exec node-1 baton cluster status
 #
 # On 127.0.0.1, port 7400 serves the API, 7402 the console and metrics, and 7403 the public listener. Port 8025 shows
-# the emails that were sent.
+# the emails that were sent. The cluster accepts events once you have published documents with `baton apply`.
 #
 # Keep `.env`: a node that loses its volume needs the join token in that file to rejoin the cluster. If all volumes are
 # lost, for example after `docker compose down --volumes`, delete `.env` before you repeat these steps. Otherwise node-1
