@@ -42,7 +42,8 @@ systemctl() {
         variables=$(sed -n 's/^EnvironmentFile=-//p' $unit | xargs cat 2> /dev/null || true)
         # As in ElectionTimeouts::RELAXED, so that a machine that is busy with other tests makes no node seem down.
         relaxed='BATON__RAFT__HEARTBEAT_MS=250 BATON__RAFT__ELECTION_MIN_MS=1000 BATON__RAFT__ELECTION_MAX_MS=2000'
-        env $relaxed $variables timeout 600 $(sed -n 's/^ExecStart=//p' $unit) >> log 2>&1 < /dev/null &
+        start=$(sed -n 's/^ExecStart=//p' $unit)
+        env $relaxed $variables timeout 600 $start >> log 2>&1 < /dev/null &
         echo $! > pid
     fi
 }
