@@ -1,4 +1,4 @@
-//! The runbooks that take a backup and restore it.
+//! The runbooks that take a backup, rehearse its restore and restore it.
 
 use tests::page;
 use tests::waiting::now;
@@ -9,8 +9,10 @@ use super::shell::OperatorShell;
 use crate::fixture::lock_cluster_tests;
 
 const BACKUP: &str = "docs/operations/backup.md";
-const RESTORE: &str = "Restore a cluster";
-const AWAIT_RESTORE: &str = "await_restore = true";
+const RESTORE: &str = "docs/operations/restore.md";
+
+/// The time that the runbooks give as an example.
+const FAILED_AT: &str = "2026-12-24T14:30:00Z";
 
 /// What happened after the backup: Bob's order, and Ada's second one after she had opted out.
 const EVENTS: &str = r#"
@@ -29,14 +31,12 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
     shell.until("baton message list --customer ada", "accepted").await;
 
     shell.runbook(BACKUP, "Take a backup").fill(" /backups", " backups").run("backup backups");
-    let mut runbook = shell.runbook(BACKUP, RESTORE);
+    let mut runbook = shell.runbook(RESTORE, "Restore a cluster");
     let mut opt_outs = shell.runbook(BACKUP, "Save recent opt-outs");
     shell.run("baton suppression add ada@example.com --reason 'she called'; cp ada.key old.key");
     opt_outs.fill(" /backups", " backups").run("--supplement");
+    rehearse(&shell).await;
     let failed_at = now().to_string();
-    assert!(page::read(BACKUP).contains(&format!("Set `cluster.{AWAIT_RESTORE}` on every node")));
-    let configure = format!(r#"sed -i "/^.cluster.$/a {AWAIT_RESTORE}" /etc/baton/node.toml"#);
-    shell.run(&format!("for n in 1 2 3; do ssh root@node-$n.example.internal '{configure}'; done"));
     replace_cluster(&shell).await;
 
     std::fs::write(shell.path("events-since-backup.jsonl"), EVENTS).unwrap();
@@ -45,7 +45,7 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
         runbook.run(step);
     }
 
-    runbook.fill("2026-12-24T14:30:00Z", &failed_at);
+    runbook.fill(FAILED_AT, &failed_at);
     assert!(runbook.run("release --failed-at").contains("receipt"));
     assert_eq!(relay.receipts().sends(), 1);
     assert!(runbook.run("--yes").contains("the catch-up is finished"));
@@ -57,7 +57,7 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
     (2..=3).for_each(|host| shell.lose_disk(host));
     let identity = shell.run("ssh root@node-1.example.internal cat /var/lib/baton/node.json");
     let identity: serde_json::Value = serde_json::from_str(&identity).unwrap();
-    let mut survivor = shell.runbook(BACKUP, "Two of three nodes are gone");
+    let mut survivor = shell.runbook(RESTORE, "Two of three nodes are gone");
     survivor.fill("CLUSTER-ID", identity["cluster"].as_str().unwrap());
     survivor.fill(" /survivors", " $HOME/survivors");
     shell.run(&format!("ssh root@node-1.example.internal '{}'", survivor.command("--survivors-of")));
@@ -70,6 +70,29 @@ async fn a_lost_cluster_is_restored_as_the_manual_says() {
     assert!(shell.run("baton customer get ada").contains("ada@example.com"));
 }
 
+/// Runs the drill on a fourth host, while production is running.
+async fn rehearse(shell: &OperatorShell) {
+    let mut drill = shell.runbook(RESTORE, "Rehearse a restore");
+    drill.fill(" /backups", " backups");
+    drill.fill(FAILED_AT, "$(date -u +%FT%T.%NZ)");
+    let manual = page::read(RESTORE);
+    let script = page::blocks(page::section(&manual, "Rehearse a restore"))[0].1;
+    let serve = script.lines().next().unwrap();
+    let host = format!("{}.4", shell.network);
+    let ports = format!("BATON__NODE__GRPC={host}:7400 BATON__NODE__PEER={host}:7401 BATON__NODE__HTTP={host}:7402");
+    shell.run(&format!(
+        "mkdir -p hosts/{host}; {ports} timeout 600 env {serve} > hosts/{host}/log 2>&1 & echo $! > hosts/{host}/pid"
+    ));
+    shell.until("baton cluster health --use-context local", "healthy: 1 node").await;
+
+    assert!(drill.run("--rehearsal").contains("this cluster is a rehearsal"));
+    drill.run("cluster check");
+    drill.run("cluster release");
+    let release = "baton cluster release --failed-at $(date -u +%FT%T.%NZ) --use-context local --yes";
+    assert!(shell.try_run(release).unwrap_err().contains("a rehearsal cannot be released"));
+    shell.run(&format!("ssh root@{host} systemctl stop baton"));
+}
+
 /// Loses all disks, and sets up a new cluster on the same hosts.
 async fn replace_cluster(shell: &OperatorShell) {
     (1..=3).for_each(|host| shell.lose_disk(host));
@@ -77,5 +100,5 @@ async fn replace_cluster(shell: &OperatorShell) {
     let mut set_up = shell.runbook(SECURITY, "Set up a secured cluster");
     set_up.fill("ssh $first baton cluster health --wait=2m", "");
     set_up.begin_at("**2. ").run_blocks();
-    shell.until("baton cluster health", "waiting for its restore").await;
+    shell.until("baton cluster health", "the cluster has no documents").await;
 }
