@@ -416,13 +416,6 @@ async fn set_kill_switch(visitor: &ConsoleVisitor, form: &PageUrl, off: bool) ->
         Some(("channel", channel)) => Some(Scope::Channel(channel.to_owned())),
         _ => (form.get("id") == "everything").then_some(Scope::Everything(true)),
     };
-    if off && scope == Some(Scope::Everything(true)) {
-        let cluster = visitor.api.cluster().get_cluster(admin::GetClusterRequest {}).await?;
-        // Turning it off would finish the catch-up, which cannot be undone and needs a preview.
-        if let Some(finding) = cluster.get_ref().catch_up.and(baton_wire::catch_up::finding(cluster.get_ref())) {
-            return Err(tonic::Status::failed_precondition(finding.text).into());
-        }
-    }
     let request = admin::SetKillSwitchRequest {
         by: visitor.name.clone(),
         scope,

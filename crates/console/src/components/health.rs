@@ -127,9 +127,7 @@ impl HealthPanel {
                             " by " bdi { (switch.by) } ": " bdi { (switch.reason) }
                             @if let Some(expiry) = kill_switch::expiry(switch, &self.stats) { br; (prose(&expiry)) }
                         }
-                        @if self.cluster.catch_up.is_none() || switch.scope != "everything" {
-                            (context.button(FormAction::DisableKillSwitch, &[("id", &switch.scope)], "Resume"))
-                        }
+                        (context.button(FormAction::DisableKillSwitch, &[("id", &switch.scope)], "Resume"))
                     }
                     (self.preceding_changes(&format!("switch{index}"), switch.since.map(|since| since.seconds.min(self.now))))
                 }
