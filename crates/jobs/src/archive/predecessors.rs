@@ -1,8 +1,8 @@
 //! The archives of the clusters that this one has replaced.
 //!
-//! Once this cluster is released, it marks each as replaced, in case the release could not. Their data then expires like
-//! an older base, so that erased customers do not stay there. One that has more than this cluster got from it is kept
-//! and reported instead, because it may have the only copy of some opt-outs.
+//! Once this cluster is released, it marks each as replaced, in case the release could not. Their data then expires
+//! like an older base, so that erased customers do not stay there. One that has more than this cluster got from it is
+//! kept and reported instead, because it may have the only copy of some opt-outs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -90,7 +90,7 @@ fn state() -> NodeGauges {
 }
 
 /// The name, type, unit and help of each family, and one line that it has in [`populated_metrics`].
-const FAMILIES: [(&str, &str, &str, &str, &str); 79] = [
+const FAMILIES: [(&str, &str, &str, &str, &str); 80] = [
     ("impaired", "gauge", "", "Whether the node leaves leadership to healthier nodes: 1 or 0.", "impaired 1"),
     (
         "stall_seconds",
