@@ -73,6 +73,7 @@ pub use phases::measures::histogram_bounds;
 pub use profile::device::{DEVICE_REMOVED, registered_device, token_in};
 pub use profile::imported::{ImportedConsent, UNDONE_IMPORT};
 pub use profile::is_statement;
+pub use profile::opt_out_event::opt_out_event;
 pub use profile::parts::was_tag_removed_after;
 pub use profile::spelling::correct_spelling;
 pub use profile::statement_of;

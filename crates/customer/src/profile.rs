@@ -10,6 +10,7 @@ pub(crate) mod device;
 mod group;
 pub(crate) mod imported;
 mod last_seen;
+pub(crate) mod opt_out_event;
 pub(crate) mod parts;
 pub(crate) mod spelling;
 pub(crate) mod stated;

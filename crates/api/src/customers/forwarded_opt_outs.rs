@@ -1,6 +1,7 @@
 //! While the cluster has data format 10, the suppression list cannot have a customer's opt-outs. The subscribers at the
 //! customer's addresses get copies instead.
 
+use baton_customer::opt_out_event;
 use baton_model::profile::StatedFact;
 use baton_model::suppression::BY_OTHER_ID;
 use baton_model::text_id::CustomerId;
@@ -9,7 +10,6 @@ use baton_rpc::status::RpcError;
 
 use super::CustomerService;
 use super::subscribers::Holder;
-use crate::events::single::opt_out_event;
 
 impl CustomerService {
     /// Each opt-out keeps its time, so a subscriber who has opted in since then stays subscribed.

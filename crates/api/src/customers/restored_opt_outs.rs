@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use baton_customer::opt_out_event;
 use baton_model::permission::{CustomerRecipient, PreferenceStatement};
 use baton_model::profile::{Profile, StatedFact};
 use baton_model::text_id::CustomerId;
@@ -17,7 +18,6 @@ use baton_worker::job_runner::Job;
 use baton_worker::shards::ServedShard;
 
 use super::CustomerService;
-use crate::events::single::opt_out_event;
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_customer::opt_out_event;
 use baton_model::identity::VISITOR_PREFIX;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
@@ -22,7 +23,6 @@ use futures::{FutureExt, StreamExt, stream};
 use tonic::Request;
 
 use super::LocalEvents;
-use super::single::opt_out_event;
 
 /// The new visitors of one call and shard that are looked up at once.
 const LOOKUPS_AT_ONCE: usize = 32;

@@ -1,11 +1,8 @@
 //! Ingests one event for a call about a customer, and reports a refusal as an error of that call.
 
-use baton_model::event::EventOrigin;
-use baton_model::event::{Event, EventKind};
-use baton_model::permission::{Preference, PreferenceStatement};
+use baton_model::event::Event;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::errors::QueryError;
 use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy};
 
@@ -55,29 +52,4 @@ impl LocalEvents {
 /// The field of the request that contains a field of its event.
 pub(crate) fn field_of(path: &str) -> &'static str {
     ["properties", "traits"].into_iter().find(|field| path.starts_with(field)).unwrap_or("customer_id")
-}
-
-/// The historical event that states an opt-out.
-pub(crate) fn opt_out_event(opt_out: &PreferenceStatement) -> Event {
-    let (name, subject, status) = match &opt_out.value {
-        Preference::Consent(purpose, _) => ("Consent Changed", ("purpose", purpose.as_str()), "denied"),
-        Preference::Subscription(topic, _) => ("Subscription Changed", ("topic", topic.as_str()), "unsubscribed"),
-    };
-    let properties = [subject, ("status", status), ("source", opt_out.source.as_str())];
-    Event {
-        message_id: format!("{status} {} {}", subject.1, opt_out.source)
-            .parse()
-            .expect("the id is within the length limit"),
-        former_message_id: None,
-        origin: Some(EventOrigin::Baton),
-        kind: EventKind::Track,
-        name: name.parse().expect("the name is valid"),
-        client_timestamp: Some(opt_out.at.to_string()),
-        timestamp: Some(opt_out.at),
-        sent_at: None,
-        historical: true,
-        properties: properties.into_iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect(),
-        context: EncodedFields::default(),
-        traits: Fields::new(),
-    }
 }

@@ -2,7 +2,7 @@
 //! customer is needed.
 
 use baton_control::suppression::StatingCustomer;
-use baton_customer::HistoryInput;
+use baton_customer::{HistoryInput, opt_out_event};
 use baton_governance::Provenance;
 use baton_model::address::AddressHash;
 use baton_model::erasure::RetainedOptOut;
@@ -25,7 +25,6 @@ use jiff::SignedDuration;
 
 use super::MessageService;
 use super::reports::OutcomeReport;
-use crate::events::single::opt_out_event;
 
 /// How many of a customer's newest inputs are searched for an address that the customer no longer has.
 const INPUTS_MAX: usize = 20_000;

@@ -3,6 +3,7 @@
 //! Before data format 11, an opt-out by event was stored in the profile alone. In any format, that is also true of a
 //! removed device and of a consent that was undone with its import.
 
+use std::collections::BTreeSet;
 use std::future::ready;
 
 use baton_model::format::DataFormat;
@@ -23,8 +24,8 @@ use crate::{BackupError, PieceStream};
 #[derive(Default)]
 pub struct LaterOptOuts {
     replay: OptOutReplay,
-    /// The shards to read, each with the index of its copy.
-    shards: Vec<(usize, u32)>,
+    /// The shards to read, each with the index of its copy. `None` stands for the copy's suppression list.
+    parts: Vec<(usize, Option<u32>)>,
 }
 
 impl LaterOptOuts {
@@ -37,15 +38,15 @@ impl LaterOptOuts {
     ) -> Result<Self, BackupError> {
         let base_shards = base.manifest().parts.iter().filter(|part| part.shard.is_some());
         let Some(since) = base_shards.map(|part| part.at).min() else { return Ok(Self::default()) };
-        let mut later = Self { replay: OptOutReplay::new(saturating_add(since, -CLOCK_SKEW_MAX)), shards: Vec::new() };
+        let mut later = Self { replay: OptOutReplay::new(saturating_add(since, -CLOCK_SKEW_MAX)), parts: Vec::new() };
         for (index, copy) in copies.iter().enumerate().filter(|(_, copy)| copy.time() > base.time()) {
             let covers = |other: &DataCopy| !other.is_supplement && other.manifest().cluster == copy.manifest().cluster;
             if copies[index + 1..].iter().any(covers) {
                 continue;
             }
             for shard in copy.manifest().shards() {
-                match visit(shard_pieces(copy, shard), |row| later.replay.note_newer(row)).await {
-                    Ok(()) => later.shards.push((index, shard)),
+                match visit(pieces(copy, Some(shard)), |row| later.replay.note_newer(row)).await {
+                    Ok(()) => later.parts.push((index, Some(shard))),
                     Err(error) if DataFormat(copy.manifest().rows_format) < DataFormat::LISTED_OPT_OUTS => {
                         unreadable.push(error.message);
                     }
@@ -57,9 +58,18 @@ impl LaterOptOuts {
         if later.replay.has_merges() {
             for copy in [base].into_iter().chain(supplement) {
                 for shard in copy.manifest().shards() {
-                    visit(shard_pieces(copy, shard), |row| later.replay.note_older(row)).await?;
+                    visit(pieces(copy, Some(shard)), |row| later.replay.note_older(row)).await?;
                 }
             }
+            for (index, shard) in &later.parts {
+                let note = |row: &RowWrite| {
+                    later.replay.note_address(row);
+                    Ok(())
+                };
+                visit(pieces(&copies[*index], *shard), note).await?;
+            }
+            let lists: BTreeSet<_> = later.parts.iter().map(|(index, _)| (*index, None)).collect();
+            later.parts.extend(lists);
         }
         Ok(later)
     }
@@ -74,15 +84,15 @@ impl RestoreInput {
     /// The stored events that repeat the [later opt-outs](LaterOptOuts), by the shard that has them. Opt-ins and merges
     /// are left out, because they may be the mistake that restoring an older base is meant to undo.
     pub fn later_opt_outs(&self) -> impl Iterator<Item = (PieceOrigin, PieceStream<'_>)> {
-        self.later.shards.iter().map(|&(index, shard)| {
+        self.later.parts.iter().map(|&(index, shard)| {
             let copy = &self.copies[index];
             let manifest = copy.manifest();
             let position =
-                (0..).zip(manifest.shards()).find(|(_, id)| *id == shard).map_or(0, |(position, _)| position);
+                (0..).zip(manifest.shards()).find(|(_, id)| Some(*id) == shard).map_or(0, |(position, _)| position);
             let replay = |row: Result<RowWrite, BackupError>| {
                 self.later.replay.rows_for(&row?).map(from_vec).map_err(decode_error)
             };
-            let rows = from_pieces(shard_pieces(copy, shard)).map(replay).try_flatten();
+            let rows = from_pieces(pieces(copy, shard)).map(replay).try_flatten();
             (PieceOrigin { shard: position, shard_count: manifest.shard_count }, to_pieces(rows.boxed_local()))
         })
     }
@@ -96,8 +106,8 @@ impl RestoreInput {
     }
 }
 
-fn shard_pieces(copy: &DataCopy, shard: u32) -> PieceStream<'_> {
-    stream::iter([copy.pieces_of(Some(shard)), copy.late_statements(shard)]).flatten().boxed_local()
+fn pieces(copy: &DataCopy, shard: Option<u32>) -> PieceStream<'_> {
+    copy.pieces_of(shard).chain(stream::iter(shard).flat_map(|shard| copy.late_statements(shard))).boxed_local()
 }
 
 async fn visit(

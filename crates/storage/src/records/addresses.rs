@@ -261,6 +261,19 @@ pub fn prefix_of_address_row(key: &[u8]) -> Option<&[u8]> {
     Some(&key[..=address_start + rest.iter().position(|byte| *byte == 0)?])
 }
 
+/// Returns the address and the customer in a row of the index, and whether the address is the current one.
+pub(super) fn address_in_row(RowWrite { key, value }: &RowWrite) -> Option<(LookupAddress, CustomerId, bool)> {
+    let prefix = prefix_of_address_row(key)?;
+    let (tag, text) = prefix.get(key::prefix(RowKind::Address).len()..prefix.len() - 1)?.split_first()?;
+    let kind = match *tag {
+        EMAIL_TAG => AddressKind::Email,
+        PHONE_TAG => AddressKind::Phone,
+        _ => return None,
+    };
+    let address = LookupAddress::new(kind, str::from_utf8(text).ok()?)?;
+    Some((address, key::read_member(key, prefix.len()).ok()?, value.as_deref()? == CURRENT))
+}
+
 fn address_prefix(address: &LookupAddress) -> Vec<u8> {
     let mut key = key::prefix(RowKind::Address);
     key.push(match address.kind() {

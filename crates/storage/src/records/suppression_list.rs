@@ -228,6 +228,12 @@ pub fn row_to_join(
     })
 }
 
+/// Returns the record in a row, if that is the record of an address.
+pub(super) fn record_in(RowWrite { key, value }: &RowWrite) -> Result<Option<SuppressionRecord>, ReadRowError> {
+    let value = value.as_ref().filter(|_| RowKind::from_key(key) == Some(RowKind::Suppression));
+    value.map(|value| record::read(key, value)).transpose()
+}
+
 /// Reads the record of an address.
 pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<SuppressionRecord>, ReadRowError> {
     let key = key_of(RowKind::Suppression, &[address]);

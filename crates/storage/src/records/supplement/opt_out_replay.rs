@@ -1,22 +1,31 @@
 //! Replays the opt-outs that a newer backup has, and that the older backup which is being restored lacks.
 //!
 //! The merges since the older backup are not replayed, because restoring it is the only way to undo one. Each opt-out
-//! goes to all the ids that they have joined instead.
+//! goes to all the ids that they have joined instead. So does each entry of the suppression list that reached an id only
+//! through such a merge.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_customer::{CrossCustomerRequest, CrossCustomerTask};
+use baton_customer::{CrossCustomerRequest, CrossCustomerTask, opt_out_event};
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::permission::Preference;
+use baton_model::profile::{Consent, StatedFact, Subscription};
+use baton_model::suppression::{
+    CanonicalAddress, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope,
+};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::{is_opt_out, is_permission, permission_event_in};
+use crate::records::addresses::address_in_row;
 use crate::records::key::{self, RowKind};
 use crate::records::layout::decode_row;
-use crate::records::{BacklogEvent, ReadRowError, backlog_event_write, cluster, merges};
+use crate::records::{BacklogEvent, ReadRowError, backlog_event_write, cluster, merges, suppression_list};
 
-/// Compares two backups. Pass all rows to [`Self::note_newer`], then to [`Self::note_older`], and then to
-/// [`Self::rows_for`].
+/// Compares two backups. Pass all rows of their shards to [`Self::note_newer`] and then to [`Self::note_older`], and
+/// those of the newer one again to [`Self::note_address`]. [`Self::rows_for`] then takes any row of the newer one.
 #[derive(Debug, Default)]
 pub struct OptOutReplay {
     since: Timestamp,
@@ -27,6 +36,10 @@ pub struct OptOutReplay {
     /// The opt-outs of merged ids that both backups have. Their own customer would ignore them as duplicates, but a
     /// partner would not.
     known: BTreeSet<(CustomerId, MessageId)>,
+    /// The merged ids that have or had each address in either backup.
+    holders: BTreeMap<LookupAddress, BTreeSet<CustomerId>>,
+    /// The addresses that each merged id has or had in the older backup, and whether each is current.
+    restored: BTreeMap<CustomerId, BTreeMap<LookupAddress, bool>>,
 }
 
 impl OptOutReplay {
@@ -62,7 +75,18 @@ impl OptOutReplay {
         {
             self.known.insert((customer, opt_out.event.message_id));
         }
+        if let Some((address, customer, is_current)) = self.note_address(row) {
+            self.restored.entry(customer).or_default().insert(address, is_current);
+        }
         Ok(())
+    }
+
+    /// Notes and returns the address in a row, if it is that of a merged id.
+    pub fn note_address(&mut self, row: &RowWrite) -> Option<(LookupAddress, CustomerId, bool)> {
+        let (address, customer, is_current) =
+            address_in_row(row).filter(|(_, id, _)| self.partners.contains_key(id))?;
+        self.holders.entry(address.clone()).or_default().insert(customer.clone());
+        Some((address, customer, is_current))
     }
 
     /// The pairs of ids that the restore separates again.
@@ -72,18 +96,59 @@ impl OptOutReplay {
 
     /// Returns the rows that replay the opt-out in a row of the newer backup, if it has one.
     pub fn rows_for(&self, row: &RowWrite) -> Result<Vec<RowWrite>, ReadRowError> {
+        if let Some(record) = suppression_list::record_in(row)? {
+            return Ok(self.rows_for_entries(&record).unwrap_or_default());
+        }
         let Some((customer, number, opt_out)) = self.opt_out_in(row)? else { return Ok(Vec::new()) };
         if self.known.contains(&(customer.clone(), opt_out.event.message_id.clone())) {
             return Ok(Vec::new());
         }
-        let mut ids = BTreeSet::new();
-        let mut open = vec![&customer];
+        Ok(self
+            .joined_with([&customer])
+            .into_iter()
+            .map(|id| backlog_event_write(id, number, Some(&opt_out)))
+            .collect())
+    }
+
+    /// Returns the rows that give the entries of an address to the merged ids which are restored with another address.
+    fn rows_for_entries(&self, record: &SuppressionRecord) -> Option<Vec<RowWrite>> {
+        let CanonicalAddress { kind: channel, text } = record.address.as_ref()?;
+        let address = match channel {
+            ChannelKind::Email => LookupAddress::new(AddressKind::Email, text)?,
+            ChannelKind::Sms | ChannelKind::Whatsapp => LookupAddress::new(AddressKind::Phone, text)?,
+            _ => return None,
+        };
+        let is_separated = |id: &&CustomerId| {
+            let Some(own) = self.restored.get(*id).filter(|own| !own.contains_key(&address)) else { return false };
+            own.iter().any(|(other, is_current)| *is_current && other.kind() == address.kind())
+        };
+        let personal = record.entries.iter().filter(|entry| entry.is_active && entry.cause != SuppressionCause::Bounce);
+        let events = personal.map(|SuppressionEntry { scope, at, .. }| {
+            let opt_out = match scope {
+                SuppressionScope::Purpose(purpose) => Preference::Consent(purpose.clone(), Consent::Denied),
+                SuppressionScope::Topic(topic) => Preference::Subscription(topic.clone(), Subscription::Unsubscribed),
+                _ => Preference::Subscription(channel.all_topics(), Subscription::Unsubscribed),
+            };
+            let event = opt_out_event(&StatedFact::new(opt_out, *at, format!("an undone merge, {at}")));
+            BacklogEvent { received_at: self.since.max(*at), event }
+        });
+        let events: Vec<_> = events.collect();
+        let ids = self.joined_with(self.holders.get(&address)?).into_iter().filter(is_separated);
+        let rows =
+            ids.flat_map(|id| (0..).zip(&events).map(|(number, event)| backlog_event_write(id, number, Some(event))));
+        Some(rows.collect())
+    }
+
+    /// Returns these ids, and all that recent merges have joined with them.
+    fn joined_with<'a>(&'a self, ids: impl IntoIterator<Item = &'a CustomerId>) -> BTreeSet<&'a CustomerId> {
+        let mut joined = BTreeSet::new();
+        let mut open = Vec::from_iter(ids);
         while let Some(id) = open.pop() {
-            if ids.insert(id) {
+            if joined.insert(id) {
                 open.extend(self.partners.get(id).into_iter().flatten());
             }
         }
-        Ok(ids.into_iter().map(|id| backlog_event_write(id, number, Some(&opt_out))).collect())
+        joined
     }
 
     /// Returns the recent merges in a row, each as a sorted pair of ids.
