@@ -4,6 +4,10 @@ use crate::model::{MessageKind, RATES};
 
 const SEPARATOR: &str = "\n---\n";
 
+/// A broadcast for the nodes that must not send. Its channel reaches every customer.
+pub(crate) const STRAY_BROADCAST: &str = "{kind: Journey, id: stray, category: service, entry: {schedule: {at: now}},
+    steps: [{id: send, message: {channel: app, template: notice, vars: {journey: \"'stray'\"}}}]}";
+
 /// All documents that a node begins with.
 pub(crate) fn initial(worlds: usize) -> String {
     let mut documents = vec![include_str!("shop.yaml").to_owned(), changing(0)];

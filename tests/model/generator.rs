@@ -11,12 +11,13 @@ use fastrand::Rng;
 use crate::known_faults::KnownFault;
 use crate::model::{MessageKind, Model, Truth};
 use crate::operation::ClusterOperation::{
-    Backup, Crash, Publish, RestoreArchive, RestoreOlder, RestoreSupplement, Split,
+    Backup, Crash, LoseArchives, Publish, RestoreArchive, RestoreBackup, RestoreOlder, RestoreSupplement, Return,
+    RollBack, Split,
 };
 use crate::operation::{Addresses, ClusterOperation, Event, Id, Mailbox, Operation, OperationKind, Subject};
 use crate::script::Script;
 
-const WORLDS: usize = 200;
+const WORLDS: usize = 120;
 
 /// Every so many worlds are about revenue, and the others about permission.
 const REVENUE_EVERY: usize = 4;
@@ -65,11 +66,22 @@ pub(crate) fn generate(seed: u64, avoided: &[KnownFault]) -> Vec<Script> {
     scripts
 }
 
-/// The steps of all scripts. They have each operation on the cluster, in a random order. `None` is a world's own.
+/// The steps of all scripts. `None` is a world's own. The parts come in a random order, and chance decides which copies
+/// the restore of a backup finds.
 fn plan(rng: &mut Rng) -> Vec<Option<ClusterOperation>> {
-    let after_backup = |restore| [&[Some(Backup)][..], &[None; STEPS_LOST], &[Some(restore)]].concat();
-    let mut parts = Vec::from([Publish, Split, Crash, RestoreArchive].map(|operation| vec![Some(operation)]));
-    parts.extend([RestoreSupplement, RestoreOlder].map(after_backup));
+    let mut after_backup = |lost: &[Option<ClusterOperation>], restores: &[ClusterOperation]| {
+        let restore = rng.choice(restores).copied();
+        let ending = if rng.bool() { [Some(LoseArchives), restore] } else { [restore, Some(Return)] };
+        [&[Some(Backup)], lost, &ending].concat()
+    };
+    let mut parts = [
+        vec![Some(Publish)],
+        vec![Some(Split)],
+        vec![Some(Crash), None, Some(RollBack)],
+        after_backup(&[None; STEPS_LOST], &[RestoreSupplement]),
+        // The last cluster is the successor of a successor.
+        after_backup(&[None, None, Some(RestoreArchive), None], &[RestoreBackup, RestoreOlder]),
+    ];
     rng.shuffle(&mut parts);
     let mut plan = vec![None; STEPS_FIRST];
     for part in parts {

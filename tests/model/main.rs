@@ -42,7 +42,7 @@ async fn generated_histories_agree_with_the_model() {
         println!("{replay}");
         let scripts = generator::generate(seed, &avoided);
         let tally = Tally::of(&scripts);
-        println!("{tally:?}");
+        println!("{:?}\n{tally:?}", scripts[0].cluster_operations());
         tally.assert_not_vacuous();
 
         let failures = runner::run(scripts).await;

@@ -4,6 +4,7 @@
 //! either result, a statement holds only [maybe](Truth::Maybe). Where it leaves open who the customers are afterwards,
 //! the model does not accept the operation, and scripts do without it.
 
+mod cluster;
 mod contacts;
 mod customer;
 mod erasure;
@@ -16,8 +17,8 @@ mod statement;
 mod truth;
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
+use self::cluster::Copies;
 use self::customer::{Customer, State};
 pub(crate) use self::events::SentEvent;
 pub(crate) use self::ledger::{Figures, RATES};
@@ -25,7 +26,7 @@ use self::list::AddressRecord;
 pub(crate) use self::permission::{MessageKind, Verdict};
 use self::statement::{Cause, Time};
 pub(crate) use self::truth::Truth;
-use crate::operation::{Addresses, ClusterOperation, Id, Mailbox, Operation};
+use crate::operation::{Addresses, Id, Mailbox, Operation};
 
 #[derive(Clone, Default)]
 pub(crate) struct Model {
@@ -41,7 +42,7 @@ pub(crate) struct Model {
     /// What the statistics keep of erased customers, in cents.
     erased_revenue: i32,
     publishes: usize,
-    backup: Option<Rc<Self>>,
+    copies: Copies,
     /// The messages that follow the last operation.
     pub verdicts: Vec<Verdict>,
 }
@@ -112,7 +113,7 @@ impl Model {
 
     /// The backup that has not been restored yet.
     pub fn backup(&self) -> Option<&Self> {
-        self.backup.as_deref()
+        self.copies.backup.as_deref()
     }
 
     pub fn has_former_holder(&self, mailbox: Mailbox) -> Truth {
@@ -144,17 +145,7 @@ impl Model {
             }
             Operation::Erase(id) => self.erase(id)?,
             Operation::Allow(id) => self.allow(id)?,
-            Operation::Cluster(ClusterOperation::Publish) => self.publishes += 1,
-            // After a split, a supplement is a whole backup.
-            Operation::Cluster(ClusterOperation::Split) => require(self.backup.is_none())?,
-            Operation::Cluster(ClusterOperation::Crash) => {}
-            Operation::Cluster(ClusterOperation::Backup) => {
-                require(self.backup.is_none())?;
-                self.backup = Some(Rc::new(self.clone()));
-            }
-            Operation::Cluster(ClusterOperation::RestoreArchive) => self.backup = None,
-            Operation::Cluster(ClusterOperation::RestoreSupplement) => self.restore_with_supplement()?,
-            Operation::Cluster(ClusterOperation::RestoreOlder) => self.restore_older_backup()?,
+            Operation::Cluster(operation) => self.apply_to_cluster(operation)?,
         }
         Some(())
     }

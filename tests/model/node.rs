@@ -1,27 +1,27 @@
 //! The real node that the worlds share, and the operations on it. Everything goes through the public API and the CLI.
 
+mod process;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
-use std::net::SocketAddr;
+use std::mem;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use anyhow::{anyhow, ensure};
-use baton_client::{Channel, Client};
-use baton_local_cluster::{LocalCluster, LocalClusterConfig, get};
-use baton_wire::json::JsonMethod;
-use baton_wire::methods::METHODS;
+use anyhow::ensure;
+use baton_client::Client;
+use baton_local_cluster::get;
 use flate2::read::MultiGzDecoder;
+use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::caller::TestCaller;
-use tests::curl::{curl, public_address};
+use tests::curl::curl;
 use tests::waiting::eventually_within;
-use tonic::client::Grpc;
-use tonic::{Code, Request};
 
+use self::process::Process;
 use crate::documents;
 use crate::model::MessageKind;
 use crate::operation::ClusterOperation;
@@ -42,23 +42,15 @@ pub(crate) struct Node {
     pub now: Timestamp,
     pub outbox: Mutex<Outbox>,
     process: Process,
-    /// The API key with which the help desk calls its source.
+    /// The killed clusters whose archives name a successor.
+    replaced: Vec<Process>,
+    /// The API key with which the help desk calls its source. Every restore must bring it back.
     desk_key: String,
     publishes: usize,
     /// The path of the backup, and the number of publishes that it has.
     backup: Option<(String, usize)>,
+    is_archive_lost: bool,
     files: TempDir,
-}
-
-/// One cluster of one node. Each restore begins another.
-struct Process {
-    number: u32,
-    shard_count: u32,
-    cluster: LocalCluster,
-    cli: TestCaller,
-    client: Client,
-    channel: Channel,
-    public: SocketAddr,
 }
 
 impl Node {
@@ -67,28 +59,19 @@ impl Node {
         let outbox = Mutex::new(Outbox::create(&files.path().join("messages.jsonl")));
         let now = START.parse().unwrap();
         let process = Process::start(&files, 0, now).await;
-        let mut node = Self { now, outbox, process, desk_key: String::new(), publishes: 0, backup: None, files };
-        node.publish(&documents::initial(worlds)).await;
-        node.create_desk_key().await;
-        node
+        process.publish(&documents::initial(worlds)).await;
+        let desk_key = TestCaller::new(process.cluster.node(1).socket()).run("key create desk --role ingest").await;
+        let replaced = Vec::new();
+        Self { now, outbox, process, replaced, desk_key, publishes: 0, backup: None, is_archive_lost: false, files }
     }
 
     pub fn client(&self) -> &Client {
         &self.process.client
     }
 
-    /// Calls a method such as `CustomerService/Erase`. Like any client, it tries again while the node is unavailable.
+    /// Calls a method such as `CustomerService/Erase`.
     pub async fn call(&self, name: &str, request: Value) -> anyhow::Result<Value> {
-        let path = METHODS.iter().find(|method| method.path.ends_with(&format!(".{name}"))).expect(name).path;
-        let method = JsonMethod::at(path).unwrap();
-        let encoded = method.request(request.to_string().as_bytes()).expect(name);
-        let attempt =
-            async || match method.call(Grpc::new(self.process.channel.clone()), Request::new(encoded.clone())).await {
-                Ok(response) => Some(Ok(response.into_inner())),
-                Err(status) if status.code() == Code::Unavailable => None,
-                Err(status) => Some(Err(anyhow!("{name} failed: {}", status.message()))),
-            };
-        eventually_within(WAIT_MAX, name, attempt).await
+        self.process.call(name, request).await
     }
 
     /// Opens a link with further arguments for curl, and returns the page.
@@ -113,7 +96,7 @@ impl Node {
             self.perform(operation).await;
         }
         self.until_merges_end().await;
-        self.publish(&documents::broadcasts(round)).await;
+        self.process.publish(&documents::broadcasts(round)).await;
         if operation == Some(ClusterOperation::Crash) {
             self.process.crash().await;
         }
@@ -154,7 +137,7 @@ impl Node {
 
     /// Exports everything, and returns the rows of the dataset `events`.
     pub async fn exported_events(&self) -> Vec<Value> {
-        let directory = self.path("export");
+        let directory = self.files.path().join("export").display().to_string();
         self.process.cli.run(&format!("export {directory}")).await;
         // Without any event, the dataset has no directory.
         let files = fs::read_dir(format!("{directory}/events")).into_iter().flatten();
@@ -163,11 +146,11 @@ impl Node {
     }
 
     async fn perform(&mut self, operation: ClusterOperation) {
-        let backup = format!("backup {}", self.path("backups"));
+        let backup = format!("backup {}", self.files.path().join("backups").display());
         match operation {
             ClusterOperation::Publish => {
                 self.publishes += 1;
-                self.publish(&documents::changing(self.publishes)).await;
+                self.process.publish(&documents::changing(self.publishes)).await;
             }
             ClusterOperation::Split => {
                 self.process.shard_count += 1;
@@ -175,39 +158,65 @@ impl Node {
             }
             // It happens during the broadcasts.
             ClusterOperation::Crash => {}
+            ClusterOperation::RollBack => {
+                let archive = self.process.cli.until_archived().await;
+                self.process.roll_back().await;
+                self.process.try_to_send(self.now).await;
+                // The restore then also finds the archive of the snapshot, which is newer and knows less.
+                self.process.cli.until_archived().await;
+                self.restore(&archive).await;
+            }
             ClusterOperation::Backup => {
                 let result: Value = self.process.cli.run(&format!("{backup} -o json")).await.parse().unwrap();
                 self.backup = Some((result["place"].as_str().unwrap().to_owned(), self.publishes));
             }
+            ClusterOperation::LoseArchives => {
+                let files = self.files.path();
+                fs::rename(files.join("archives"), files.join(format!("lost-{}", self.process.number))).unwrap();
+                self.is_archive_lost = true;
+            }
             ClusterOperation::RestoreArchive => self.restore(&self.process.cli.until_archived().await).await,
-            ClusterOperation::RestoreSupplement => self.restore_backup_after(&format!("{backup} --supplement")).await,
-            ClusterOperation::RestoreOlder => self.restore_backup_after(&backup).await,
+            ClusterOperation::RestoreBackup => self.restore_backup().await,
+            ClusterOperation::RestoreSupplement => {
+                self.process.cli.run(&format!("{backup} --supplement")).await;
+                self.restore_backup().await;
+            }
+            ClusterOperation::RestoreOlder => {
+                self.process.cli.run(&backup).await;
+                self.restore_backup().await;
+            }
+            ClusterOperation::Return => {
+                let now = self.now;
+                join_all(self.replaced.iter_mut().map(|old| old.return_in_vain(now))).await;
+            }
         }
     }
 
-    async fn restore_backup_after(&mut self, command: &str) {
-        self.process.cli.run(command).await;
+    async fn restore_backup(&mut self) {
         let (backup, publishes) = self.backup.take().unwrap();
         self.publishes = publishes;
-        self.restore(&backup).await;
+        if self.is_archive_lost {
+            self.restore(&format!("{backup} --skip-unreadable-erasures")).await;
+        } else {
+            self.process.cli.until_archived().await;
+            self.restore(&backup).await;
+        }
     }
 
-    /// Loses the node with its disk, and follows the runbook in `docs/operations/backup.md`.
+    /// Kills the node, and follows `docs/operations/restore.md`. `source` has the arguments of the restore.
     async fn restore(&mut self, source: &str) {
-        self.process.cluster.node_mut(1).kill().await.unwrap();
+        self.process.kill().await;
         let failed_at = self.now + SignedDuration::from_secs(1);
         self.now += SignedDuration::from_mins(1);
-        self.process = Process::start(&self.files, self.process.number + 1, self.now).await;
+        let successor = Process::start(&self.files, self.process.number + 1, self.now).await;
+        self.replaced.push(mem::replace(&mut self.process, successor));
+        if mem::take(&mut self.is_archive_lost) {
+            self.replaced.clear();
+        }
         self.process.cli.run(&format!("restore {source}")).await;
         self.process.cli.run(&format!("cluster release --failed-at {failed_at} --yes")).await;
-        self.create_desk_key().await;
         let has_run = async || self.process.cli.last_run("restored-opt-outs").await;
         eventually_within(WAIT_MAX, "the profiles have their opt-outs", has_run).await;
-    }
-
-    async fn create_desk_key(&mut self) {
-        let admin = TestCaller::new(self.process.cluster.node(1).socket());
-        self.desk_key = admin.run(&format!("key create desk-{} --role ingest", self.process.number)).await;
     }
 
     /// Merges and the opt-outs for subscribers continue in the background. A step of the clock waits for those that are
@@ -228,49 +237,5 @@ impl Node {
     async fn advance(&mut self, duration: SignedDuration) {
         self.now += duration;
         self.call("ClusterService/AdvanceClock", json!({"to": self.now, "by": "model"})).await.unwrap();
-    }
-
-    async fn publish(&self, documents: &str) {
-        let files = [json!({"name": "shop.yaml", "text": documents})];
-        self.call("DefinitionService/Apply", json!({"files": files})).await.unwrap();
-    }
-
-    /// A directory of the present cluster.
-    fn path(&self, name: &str) -> String {
-        format!("{}/{name}-{}", self.files.path().display(), self.process.number)
-    }
-}
-
-impl Process {
-    async fn start(files: &TempDir, number: u32, now: Timestamp) -> Self {
-        let files = files.path().display();
-        let shard_count = 2 + number % 2;
-        let mut config = LocalClusterConfig { shard_count, ..LocalClusterConfig::new(tests::binary::baton(), 1) };
-        let settings = format!(
-            "telemetry.json = true
-             clock.test_start = '{now}'
-             cluster = {{ await_restore = true}}
-             storage.background_nice = 0
-             archive = {{location = '{files}/archive-{number}', interval_seconds = 1}}
-             public = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}
-             delivery.bounces_percent_max = 100
-             delivery.complaints_percent_max = 100
-             delivery.providers.file = {{type = 'file', path = '{files}/messages.jsonl'}}"
-        );
-        config.every_node.settings = settings.parse().unwrap();
-        let cluster = LocalCluster::start(config).await.unwrap();
-        let cli = TestCaller::new(cluster.node(1).endpoint());
-        let public = public_address(cluster.node(1).log());
-        Self { number, shard_count, client: cli.client(), channel: cli.channel().await, public, cli, cluster }
-    }
-
-    async fn crash(&mut self) {
-        let node = self.cluster.node_mut(1);
-        node.kill().await.unwrap();
-        node.start().unwrap();
-        node.wait_until_ready(WAIT_MAX).await.unwrap();
-        self.public = public_address(node.log());
-        self.client = self.cli.client();
-        self.channel = self.cli.channel().await;
     }
 }

@@ -118,15 +118,23 @@ pub(crate) enum ClusterOperation {
     /// Publishes another rate for dollars, and a new version of the topic.
     Publish,
     Split,
-    /// A `kill -9` while the newsletter is going out.
+    /// A `kill -9` while the newsletter is going out. It leaves a snapshot of the disk.
     Crash,
+    /// Starts the node on that snapshot, where it must send nothing. Then replaces it, and restores its archive.
+    RollBack,
     Backup,
+    /// The archives of all clusters so far disappear, so the next restore has only backups.
+    LoseArchives,
     /// Replaces the cluster, and restores its archive.
     RestoreArchive,
+    /// Replaces the cluster, and restores the backup, which may be that of a predecessor.
+    RestoreBackup,
     /// Adds a supplement to the backup, replaces the cluster, and restores both.
     RestoreSupplement,
     /// Takes a newer backup, replaces the cluster, and restores the older one.
     RestoreOlder,
+    /// Starts the replaced nodes again on their disks. They must send nothing, and take no events.
+    Return,
 }
 
 /// What a kind of operation is about. The generator gives each world a mix of these.
@@ -232,14 +240,18 @@ impl Order {
 }
 
 impl ClusterOperation {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 11] = [
         Self::Publish,
         Self::Split,
         Self::Crash,
+        Self::RollBack,
         Self::Backup,
+        Self::LoseArchives,
         Self::RestoreArchive,
+        Self::RestoreBackup,
         Self::RestoreSupplement,
         Self::RestoreOlder,
+        Self::Return,
     ];
 }
 

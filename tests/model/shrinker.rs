@@ -33,7 +33,7 @@ pub(crate) async fn shrink(mut failure: Failure, avoided: &[KnownFault]) -> Fail
 /// Tries without any operation on the cluster, and with only its last ones.
 fn without_the_cluster(operations: &[Operation]) -> Vec<Vec<Operation>> {
     let on_cluster = indexes(operations, true);
-    [0, 1, 2].map(|kept| without(operations, &on_cluster[..on_cluster.len().saturating_sub(kept)])).to_vec()
+    [0, 1, 2, 3].map(|kept| without(operations, &on_cluster[..on_cluster.len().saturating_sub(kept)])).to_vec()
 }
 
 fn without_one_on_the_cluster(operations: &[Operation]) -> Vec<Vec<Operation>> {

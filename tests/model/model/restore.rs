@@ -1,4 +1,4 @@
-//! What a restored backup has of the time after it. See `docs/operations/backup.md`.
+//! What a restored backup has of the time after it. See `docs/operations/restore.md`.
 //!
 //! No service sends its events again before the release, so addresses, orders and imports are those of the backup.
 
@@ -13,7 +13,16 @@ impl Model {
         self.customer(id).opt_outs.iter().any(|opt_out| opt_out.step > backup.step && opt_out.at < backup.now())
     }
 
-    /// A newer backup supplies the suppression list, the erasures and the opt-outs, but no opt-ins or merges.
+    /// Without another copy, everything since the backup is lost.
+    pub(super) fn restore_only_copy(&mut self) -> Option<()> {
+        let backup = self.copies.backup.take()?;
+        *self = Self { step: self.step, ..Self::clone(&backup) };
+        self.newsletters.clear();
+        Some(())
+    }
+
+    /// A newer backup or an archive supplies the suppression list, the erasures and the opt-outs, but no opt-ins or
+    /// merges.
     pub(super) fn restore_older_backup(&mut self) -> Option<()> {
         let (lost, since) = self.return_to_backup()?;
         self.take_opt_outs(&lost, since);
@@ -55,7 +64,7 @@ impl Model {
     /// Takes the customers from the backup, and the list and the erasures from the present. Returns the lost state, and
     /// the step of the backup.
     fn return_to_backup(&mut self) -> Option<(Self, usize)> {
-        let backup = self.backup.take()?;
+        let backup = self.copies.backup.take()?;
         let lost = self.clone();
         self.customers.clone_from(&backup.customers);
         self.erased_revenue = backup.erased_revenue;
