@@ -9,9 +9,11 @@ use std::collections::BTreeMap;
 
 use baton_customer::{
     CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim, UNDONE_IMPORT,
+    statement_of,
 };
 use baton_model::event::Event;
 use baton_model::event::EventOrigin;
+use baton_model::profile::Profile;
 use baton_model::text_id::EventName;
 use baton_model::value::EncodedFields;
 use baton_ports::record_store::{KeyRange, Records};
@@ -109,10 +111,24 @@ fn applied_permission_events(
         if input.at < since {
             break;
         }
-        events.extend(to_permission_event(input));
+        events.extend(to_permission_event(input).map(|event| with_effective_time(event, customer.sections().profile)));
     }
     events.reverse();
     Ok(events)
+}
+
+/// An opt-out that arrived late counts as of the opt-in that it has overridden. Its replay needs that time, because the
+/// opt-in may reach the restored customer only later, with a merge.
+fn with_effective_time(mut stored: BacklogEvent, profile: &Profile) -> BacklogEvent {
+    if let Ok(Some(stated)) = statement_of(&stored.event, stored.received_at)
+        && let Some(effective) = profile.statement_about(&stated.value)
+        && stated.value.is_opt_out()
+        && effective.value.is_opt_out()
+        && effective.at <= stored.received_at
+    {
+        stored.event.timestamp = stored.event.timestamp.max(Some(effective.at));
+    }
+    stored
 }
 
 fn is_stored_permission(BacklogEvent { event, .. }: &BacklogEvent) -> bool {
