@@ -131,6 +131,8 @@ impl Customer {
                 MergeStep::Seal { claim, .. } if tombstone.allowed.as_ref().is_some_and(|(at, _)| *at <= claim.at) => {
                     return None;
                 }
+                // A restore repeats the merge into a customer who has returned after its backup.
+                MergeStep::Claim { .. } if is_allowed => return None,
                 MergeStep::Seal { .. } => CommandResponse::NotMerged(ReasonCode::Erased),
                 _ => CommandResponse::Unknown,
             },
