@@ -68,6 +68,7 @@ impl LaterOptOuts {
                 };
                 visit(pieces(&copies[*index], *shard), note).await?;
             }
+            visit(base.pieces_of(None), |row| later.replay.note_older_entries(row)).await?;
             let lists: BTreeSet<_> = later.parts.iter().map(|(index, _)| (*index, None)).collect();
             later.parts.extend(lists);
         }

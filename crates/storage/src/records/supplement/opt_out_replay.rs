@@ -1,8 +1,8 @@
 //! Replays the opt-outs that a newer backup has, and that the older backup which is being restored lacks.
 //!
 //! The merges since the older backup are not replayed, because restoring it is the only way to undo one. Each opt-out
-//! goes to all the ids that they have joined instead. So does each entry of the suppression list that reached an id only
-//! through such a merge.
+//! goes to all the ids that they have joined instead. So does each newer entry of the suppression list that has reached
+//! an id only through such a merge.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,8 +24,9 @@ use crate::records::key::{self, RowKind};
 use crate::records::layout::decode_row;
 use crate::records::{BacklogEvent, ReadRowError, backlog_event_write, cluster, merges, suppression_list};
 
-/// Compares two backups. Pass all rows of their shards to [`Self::note_newer`] and then to [`Self::note_older`], and
-/// those of the newer one again to [`Self::note_address`]. [`Self::rows_for`] then takes any row of the newer one.
+/// Compares two backups. Pass the rows of their shards to [`Self::note_newer`] and [`Self::note_older`], those of the
+/// newer one again to [`Self::note_address`], and the older one's list to [`Self::note_older_entries`], in this order.
+/// [`Self::rows_for`] then takes any row of the newer one.
 #[derive(Debug, Default)]
 pub struct OptOutReplay {
     since: Timestamp,
@@ -40,6 +41,8 @@ pub struct OptOutReplay {
     holders: BTreeMap<LookupAddress, BTreeSet<CustomerId>>,
     /// The addresses that each merged id has or had in the older backup, and whether each is current.
     restored: BTreeMap<CustomerId, BTreeMap<LookupAddress, bool>>,
+    /// The times of the entries that the older backup has for those addresses.
+    listed: BTreeSet<(LookupAddress, Timestamp)>,
 }
 
 impl OptOutReplay {
@@ -89,6 +92,16 @@ impl OptOutReplay {
         Some((address, customer, is_current))
     }
 
+    /// Notes the entries in a row of the older backup's suppression list.
+    pub fn note_older_entries(&mut self, row: &RowWrite) -> Result<(), ReadRowError> {
+        if let Some(record) = suppression_list::record_in(row)?
+            && let Some(address) = lookup_address(&record).filter(|address| self.holders.contains_key(address))
+        {
+            self.listed.extend(record.entries.iter().map(|entry| (address.clone(), entry.at)));
+        }
+        Ok(())
+    }
+
     /// The pairs of ids that the restore separates again.
     pub fn undone_merges(&self) -> &BTreeSet<[CustomerId; 2]> {
         &self.undone
@@ -112,18 +125,16 @@ impl OptOutReplay {
 
     /// Returns the rows that give the entries of an address to the merged ids which are restored with another address.
     fn rows_for_entries(&self, record: &SuppressionRecord) -> Option<Vec<RowWrite>> {
-        let CanonicalAddress { kind: channel, text } = record.address.as_ref()?;
-        let address = match channel {
-            ChannelKind::Email => LookupAddress::new(AddressKind::Email, text)?,
-            ChannelKind::Sms | ChannelKind::Whatsapp => LookupAddress::new(AddressKind::Phone, text)?,
-            _ => return None,
-        };
+        let address = lookup_address(record)?;
+        let holders = self.holders.get(&address)?;
+        let channel = record.address.as_ref()?.kind;
         let is_separated = |id: &&CustomerId| {
             let Some(own) = self.restored.get(*id).filter(|own| !own.contains_key(&address)) else { return false };
             own.iter().any(|(other, is_current)| *is_current && other.kind() == address.kind())
         };
         let personal = record.entries.iter().filter(|entry| entry.is_active && entry.cause != SuppressionCause::Bounce);
-        let events = personal.map(|SuppressionEntry { scope, at, .. }| {
+        let newer = personal.filter(|entry| !self.listed.contains(&(address.clone(), entry.at)));
+        let events = newer.map(|SuppressionEntry { scope, at, .. }| {
             let opt_out = match scope {
                 SuppressionScope::Purpose(purpose) => Preference::Consent(purpose.clone(), Consent::Denied),
                 SuppressionScope::Topic(topic) => Preference::Subscription(topic.clone(), Subscription::Unsubscribed),
@@ -133,7 +144,7 @@ impl OptOutReplay {
             BacklogEvent { received_at: self.since.max(*at), event }
         });
         let events: Vec<_> = events.collect();
-        let ids = self.joined_with(self.holders.get(&address)?).into_iter().filter(is_separated);
+        let ids = self.joined_with(holders).into_iter().filter(is_separated);
         let rows =
             ids.flat_map(|id| (0..).zip(&events).map(|(number, event)| backlog_event_write(id, number, Some(event))));
         Some(rows.collect())
@@ -174,5 +185,15 @@ impl OptOutReplay {
         };
         let Some((number, opt_out)) = permission_event_in(row)?.filter(is_wanted) else { return Ok(None) };
         Ok(Some((key::customer_of(&row.key)?.0, number, opt_out)))
+    }
+}
+
+/// Returns the address of a record in the form of the shards' index, if it is readable and indexed.
+fn lookup_address(record: &SuppressionRecord) -> Option<LookupAddress> {
+    let CanonicalAddress { kind, text } = record.address.as_ref()?;
+    match kind {
+        ChannelKind::Email => LookupAddress::new(AddressKind::Email, text),
+        ChannelKind::Sms | ChannelKind::Whatsapp => LookupAddress::new(AddressKind::Phone, text),
+        _ => None,
     }
 }
