@@ -37,7 +37,7 @@ pub struct BackupManifest {
     /// The id of the first cluster in its chain of restores, if it was restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lineage: Option<String>,
-    /// The address of its archive, or of the archive's location while that was incomplete.
+    /// The address of its archive, or of the archive's location if that was not begun yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<String>,
     /// Whether the cluster was a rehearsal, whose changes no other restore must take over.

@@ -39,11 +39,11 @@ pub(crate) fn of_possible_restore(cluster: &admin::Cluster) -> Option<String> {
     (cluster.restore_wait() == admin::RestoreWait::Possible).then(|| text.to_owned())
 }
 
-/// The address by which manifests refer to a cluster's archive. While that is incomplete, it is that of its location.
+/// The address by which manifests refer to a cluster's archive. Until that is begun, it is that of its location.
 pub fn archive_reference(cluster: &admin::Cluster) -> Option<String> {
-    let complete = cluster.archive.as_ref().filter(|archive| archive.restorable_time.is_some());
+    let begun = cluster.archive.as_ref().filter(|archive| !archive.address.is_empty());
     let is_rehearsal = cluster.restore_source.as_ref().is_some_and(|source| source.rehearsal);
-    let address = complete.map_or(&cluster.archive_location, |archive| &archive.address);
+    let address = begun.map_or(&cluster.archive_location, |archive| &archive.address);
     (!address.is_empty() && !is_rehearsal).then(|| address.clone())
 }
 

@@ -29,7 +29,7 @@ pub struct Successor {
     pub cluster: String,
     /// When its restore ended.
     pub restored_at: Timestamp,
-    /// The address of its archive, or of the location while that is incomplete.
+    /// The address of its archive, or of the location if that was not begun yet.
     pub archive: Option<String>,
 }
 
@@ -58,9 +58,7 @@ impl ClusterArchive {
         let mark = serde_json::to_vec_pretty(successor).expect("it has no map");
         loop {
             let known = self.successors().await?;
-            let is_known =
-                known.iter().any(|it| (&it.cluster, it.restored_at) == (&successor.cluster, successor.restored_at));
-            if is_known || self.location.create(&mark_name(known.len() + 1), mark.clone()).await? {
+            if known.contains(successor) || self.location.create(&mark_name(known.len() + 1), mark.clone()).await? {
                 return Ok(());
             }
         }

@@ -49,8 +49,12 @@ pub(super) struct CopySearch<'a> {
     candidates: Vec<(Candidate, Lead)>,
     /// The address of each archive that must be found, by its name.
     expected: BTreeMap<String, String>,
+    /// The locations in which an archive was about to be begun.
+    expected_locations: BTreeSet<String>,
     /// The names and last rounds of the related archives that were found.
     found: BTreeSet<(String, u64)>,
+    /// The locations that have an archive.
+    with_archives: BTreeSet<String>,
     /// The locations that exist, but cannot be read.
     unreachable: BTreeSet<String>,
     findings: Findings,
@@ -67,7 +71,9 @@ impl<'a> CopySearch<'a> {
             seen: BTreeSet::from([base.address()]),
             candidates: Vec::new(),
             expected: BTreeMap::new(),
+            expected_locations: BTreeSet::new(),
             found: BTreeSet::new(),
+            with_archives: BTreeSet::new(),
             unreachable: BTreeSet::new(),
             findings: Findings::default(),
         };
@@ -107,11 +113,13 @@ impl<'a> CopySearch<'a> {
         }
     }
 
-    /// Notes a reference to an archive, or to the location of one that was not complete yet.
+    /// Notes a reference to an archive, or to the location of one that was not begun yet.
     fn expect(&mut self, address: &str) {
         self.queue_location_of(address);
         if let Some(name) = archive::name_in(address) {
             self.expected.insert(name.to_owned(), address.to_owned());
+        } else {
+            self.expected_locations.insert(address.to_owned());
         }
     }
 
@@ -132,7 +140,9 @@ impl<'a> CopySearch<'a> {
         self.clusters.extend(clusters.filter(|id| !id.is_empty()).cloned());
         // If this is a duplicate of the archive, the original may have grown since.
         self.queue_location_of(round.address.as_deref().unwrap_or_default());
-        let later = successors.iter().filter_map(|successor| successor.archive.as_ref());
+        // A successor adds a mark with the address of its archive if the first had only the location.
+        let newest: BTreeMap<_, _> = successors.iter().map(|it| ((&it.cluster, it.restored_at), &it.archive)).collect();
+        let later = newest.into_values().flatten();
         for address in round.needed_predecessors.iter().chain(later) {
             self.expect(address);
         }
@@ -153,6 +163,7 @@ impl<'a> CopySearch<'a> {
         if lead == Lead::Named && inventory.backups.is_empty() && inventory.archives.is_empty() {
             return Err(inventory.empty_error());
         }
+        self.with_archives.extend((!inventory.archives.is_empty()).then(|| address.to_string()));
         let mut listed: Vec<_> =
             inventory.archives.into_iter().map(|head| Candidate::Archive(Box::new(head))).collect();
         for SeriesEntry { name, manifest } in inventory.backups {
@@ -289,6 +300,11 @@ impl<'a> CopySearch<'a> {
                 self.findings.archives.insert(address, 0);
             } else if self.found.iter().all(|(found, _)| *found != name) {
                 self.findings.unreadable.push(format!("the archive {address} is missing"));
+            }
+        }
+        for location in self.expected_locations.difference(&self.unreachable) {
+            if !self.with_archives.contains(location) {
+                self.findings.unreadable.push(format!("the archive in {location} is missing"));
             }
         }
         self.findings

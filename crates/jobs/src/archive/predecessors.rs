@@ -131,8 +131,7 @@ impl Archiver {
         if has_data && (must_mark || expires) {
             let topology = self.customers.system.topology();
             let catch_up = topology.restoration.as_ref().and_then(|restoration| restoration.catch_up);
-            let own_address =
-                own.restorable_time.map_or_else(|| self.location_address(), |_| self.address_of(&own.archive));
+            let own_address = self.address_of(&own.archive);
             let restored_at = catch_up.map_or_default(|catch_up| catch_up.since);
             archive
                 .supersede(&Successor { cluster: own.cluster.clone(), restored_at, archive: Some(own_address) })
