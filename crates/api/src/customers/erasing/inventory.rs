@@ -43,8 +43,6 @@ pub(super) struct ErasureInventory {
     pub current: BTreeMap<usize, (ChannelKind, String)>,
     /// The stored messages, each with its recipient.
     pub messages: Vec<(SendId, (ChannelKind, String))>,
-    /// Whether the customer has other ids, under which some of the messages may have been sent.
-    pub has_aliases: bool,
     /// The opt-outs among the stored events.
     pub opt_outs: RetainedState,
     pub response: pb::EraseCustomerResponse,
@@ -104,7 +102,6 @@ impl ErasureInventory {
         let profile = sections.identity.handover().map_or(sections.profile, |state| &state.profile);
         self.profile = profile.clone();
         self.has_customer = true;
-        self.has_aliases = !sections.identity.aliases.is_empty();
         self.current = self.collect_addresses(channels, profile.traits.clone(), &EncodedFields::default());
         for token in profile.devices.keys() {
             self.add(ChannelKind::Push, token);

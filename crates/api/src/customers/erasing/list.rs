@@ -39,12 +39,10 @@ impl CustomerService {
         Ok(self.list.list_concealed_opt_outs(StatingCustomer::new(id.clone(), &found.profile)).await?)
     }
 
-    /// Links the stored messages to their addresses, where the tombstone of the id that sent them may not lead there.
+    /// Links the stored messages to their addresses.
     pub(super) async fn link_messages(&self, found: &ErasureInventory) -> Result<(), ClusterError> {
         let country = found.profile.trusted().traits;
-        let is_current = |address| found.current.values().any(|current| current == address);
-        let messages = found.messages.iter().filter(|(_, address)| found.has_aliases || !is_current(address));
-        let links = messages.filter_map(|(send, (kind, written))| {
+        let links = found.messages.iter().filter_map(|(send, (kind, written))| {
             Some((*send, self.list.destination(*kind, written, &country)?.address))
         });
         Ok(self.list.link_messages(links.collect()).await?)
