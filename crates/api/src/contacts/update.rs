@@ -11,9 +11,9 @@ use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
 use baton_model::identity::{IdentityStatus, MATCHED_BY};
 use baton_model::permission::{
-    self, ContactTarget, CustomerRecipient, RecipientSuppressions, has_only_written, may_contact,
+    self, ContactTarget, CustomerRecipient, RecipientSuppressions, StatementBasis, has_only_written, may_contact,
 };
-use baton_model::profile::{Consent, Profile};
+use baton_model::profile::{Consent, Profile, StatedFact};
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::suppression::ImportId;
@@ -361,7 +361,9 @@ impl ContactUpdate {
         if self.is_matched_by_address && (!self.customer.may_be_provisional() || has_only_written(&self.profile)) {
             return Ok(false);
         }
-        if self.profile.consents.values().any(|stated| stated.value == Consent::Granted) {
+        let is_live =
+            |stated: &StatedFact<Consent>| stated.authority == StatementBasis::Live || stated.confirmed_on.is_some();
+        if self.profile.consents.values().any(|stated| stated.value == Consent::Granted && is_live(stated)) {
             return Ok(true);
         }
         let id = self.customer.clone();
