@@ -385,6 +385,9 @@ impl DefinitionStore {
     /// Acquires the system group's exclusive writer, and compiles the newest version if this node has not done so yet.
     async fn writer(&self) -> Result<GroupWriter<'_>, DefinitionsError> {
         let writer = self.system.writer().await.map_err(|error| unavailable(&error))?;
+        if self.system.is_being_restored() {
+            return Err(DefinitionsError::BeingRestored);
+        }
         if writer.version() > self.version() {
             self.load().await.map_err(|error| unavailable(&error))?;
         }

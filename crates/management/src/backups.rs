@@ -164,6 +164,9 @@ impl pb::backup_service_server::BackupService for BackupService {
             if version > DefinitionsVersion(0) {
                 return Err(restore::already_published(version).into());
             }
+            if self.system.is_in_use() {
+                return Err(ClusterError::refused(restore::HAS_CUSTOMERS).into());
+            }
             let pb::RestoreSource {
                 archive,
                 round,

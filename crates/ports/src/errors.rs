@@ -149,6 +149,12 @@ impl ClusterError {
 /// Why documents, such as journeys and segments, cannot be published or read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DefinitionsError {
+    /// A publish would let the restored shards send without their erasures, and without a release.
+    #[error(
+        "nothing was published, because a restore has begun: run `baton restore` again to finish it, or start the nodes \
+         on empty disks"
+    )]
+    BeingRestored,
     /// A proposed change of documents cannot be stored, approved or rejected.
     #[error("{reason}")]
     Proposal {

@@ -160,6 +160,9 @@ fn classify(error: &RpcError) -> (Code, &'static str, Detail) {
             (Code::FailedPrecondition, "NOT_DELETED", Detail::None)
         }
         RpcError::Definitions(DefinitionsError::DraftChanged { .. }) => (Code::Aborted, "DRAFT_CHANGED", Detail::None),
+        RpcError::Definitions(DefinitionsError::BeingRestored) => {
+            (Code::FailedPrecondition, "RESTORE_UNFINISHED", Detail::None)
+        }
         RpcError::Definitions(DefinitionsError::Proposal { .. }) => {
             (Code::FailedPrecondition, "PROPOSAL_STATE", Detail::None)
         }

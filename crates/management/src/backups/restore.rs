@@ -36,6 +36,9 @@ use super::{BackupPart, BackupPiece, BackupService, Stage};
 /// The opt-outs that are written to the suppression list in one batch.
 const OPT_OUTS_AT_ONCE: usize = 2_000;
 
+pub(super) const HAS_CUSTOMERS: &str =
+    "the cluster already contains customers: restore into a newly initialised cluster";
+
 impl BackupService {
     /// Writes one piece into a cluster without customers and documents. Repeating a piece changes nothing.
     pub(super) async fn restore_here(&self, piece: BackupPiece) -> Result<pb::RestorePieceResponse, ClusterError> {
@@ -285,10 +288,7 @@ impl BackupService {
                     "the shard already contains data from backup {id}: restore this backup into a newly initialised cluster"
                 )));
             }
-            ShardContents::Customers => {
-                let reason = "the shard already contains customers: restore into a newly initialised cluster";
-                return Err(ClusterError::refused(reason));
-            }
+            ShardContents::Customers => return Err(ClusterError::refused(HAS_CUSTOMERS)),
         }
         // In every batch, so that no warm standby caches a customer who is half restored.
         writes.push(restored_write(backup));
