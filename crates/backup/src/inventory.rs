@@ -104,6 +104,8 @@ impl ArchiveHead {
     /// incomplete.
     fn replaces(&self, other: &Self) -> bool {
         let last = self.round.predecessors.get(&other.round.archive);
+        // A restore that was never released may have been abandoned.
+        let last = last.filter(|_| self.round.unreleased_since.is_none());
         let continues_it = last.is_some_and(|last| other.round.number <= *last || !other.successors.is_empty());
         let is_unfinished_successor =
             other.round.restorable_time.is_none() && other.round.predecessors.contains_key(&self.round.archive);

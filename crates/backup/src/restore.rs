@@ -46,7 +46,8 @@ pub struct RestoreInput {
     pub copies: Vec<DataCopy>,
     /// The erasures of all of them.
     pub erasures: ErasureSet,
-    /// The address and the last round of each archive whose cluster the restored one replaces.
+    /// The address and the last round of each archive whose cluster the restored one replaces. The round is 0 if the
+    /// archive was skipped.
     pub archives: BTreeMap<String, u64>,
     /// Describes each copy that cannot be read, and was skipped.
     pub skipped: Vec<String>,
@@ -64,8 +65,8 @@ impl RestoreInput {
         }
         let search::Findings { mut copies, archives, mut unreadable } = CopySearch::run(&base, options).await?;
         copies.sort_by_key(DataCopy::time);
-        for copy in [&base].into_iter().chain(&supplement).chain(&copies) {
-            unreadable.extend(erasures.add_copy(copy).await.err().map(|error| error.message));
+        for (index, copy) in [&base].into_iter().chain(&supplement).chain(&copies).enumerate() {
+            unreadable.extend(erasures.add_copy(copy, index == 0).await.err().map(|error| error.message));
         }
         let later = LaterOptOuts::compare(&base, supplement.as_ref(), &copies, &mut unreadable).await?;
         if !unreadable.is_empty() && !options.skips_unreadable {
@@ -79,6 +80,12 @@ impl RestoreInput {
             });
         }
         Ok(Self { base, supplement, copies, erasures, archives, skipped: unreadable, later })
+    }
+
+    /// The archive with the latest customers and events, if those are later than the base's.
+    pub fn later_archive(&self) -> Option<&DataCopy> {
+        let is_later = |copy: &&DataCopy| copy.archive.is_some() && copy.manifest().time > Some(self.base.time());
+        self.copies.iter().rfind(is_later)
     }
 
     /// What is added to a shard or to the documents after the base's own pieces.

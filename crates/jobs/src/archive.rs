@@ -138,7 +138,8 @@ impl Archiver {
     /// What keeps the archive from being restored, and the predecessors that a cluster still writes to. Only the
     /// controller reports them.
     pub fn problems(&self) -> Vec<String> {
-        let damage = lock(&self.damage).clone().filter(|_| self.customers.system.leader_term().is_some());
+        let system = &self.customers.system;
+        let damage = lock(&self.damage).clone().filter(|_| system.leader_term().is_some() && system.may_archive());
         let damage =
             damage.map(|damage| format!("the archive cannot be restored until its new base is complete: {damage}"));
         damage.into_iter().chain(self.running_predecessors()).collect()

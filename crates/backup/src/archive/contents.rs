@@ -109,7 +109,7 @@ impl ArchiveContents {
         let shards = parts.iter().filter_map(|part| part.shard).collect();
         let keys = BackupPart { file: KEYS.to_owned(), bytes: 0, ..part(SYSTEM_GROUP) };
         let mut manifest = BackupManifest::new(id, &cluster, &admin::Settings::default(), parts);
-        manifest.time = Some(self.plan.restorable_time);
+        manifest.time = newest.unreleased_since.is_none().then_some(self.plan.restorable_time);
         manifest.lineage.clone_from(&newest.lineage);
         manifest.settings = self.settings()?;
         Ok(manifest.with_shards(shards).with_extras(Some(keys), None, Vec::new()))
@@ -138,11 +138,14 @@ impl ArchiveContents {
         rows::to_pieces(self.statements.sorted_rows(RaftGroup::Shard(ShardId(shard)).number()))
     }
 
-    /// The acknowledged erasures, each with its record. Their shards may have been archived before them.
-    pub async fn erasures(&self) -> Result<Vec<(Tombstone, String)>, BackupError> {
-        let rows = self
-            .rows(SUPPRESSION_GROUP, |kind| kind == RowKind::TombstoneCopy)
-            .map_ok(|row| row.value.unwrap_or_default());
+    /// The acknowledged erasures, each with its record. Their shards may have been archived before them. Only the
+    /// shards have those that the cluster has inherited in a restore, so these are read if `with_inherited` is set.
+    pub async fn erasures(&self, with_inherited: bool) -> Result<Vec<(Tombstone, String)>, BackupError> {
+        let shards = self.plan.groups.range(SYSTEM_GROUP + 1..SUPPRESSION_GROUP).filter(|_| with_inherited);
+        let inherited =
+            stream::iter(shards).flat_map(|(group, _)| self.rows(*group, |kind| kind == RowKind::Tombstone));
+        let rows = self.rows(SUPPRESSION_GROUP, |kind| kind == RowKind::TombstoneCopy).chain(inherited);
+        let rows = rows.map_ok(|row| row.value.unwrap_or_default());
         rows.and_then(async |value| Ok((erasures::decode(&value).map_err(decode_error)?, format!("{value:x}"))))
             .try_collect()
             .await

@@ -29,6 +29,9 @@ pub struct ArchiveRound {
     pub time: Timestamp,
     /// Everything that was acknowledged before this can be restored.
     pub restorable_time: Option<Timestamp>,
+    /// Set while the cluster waits for its release. It lacks what its predecessor had acknowledged after this time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreleased_since: Option<Timestamp>,
     /// The id of the cluster.
     pub cluster: String,
     /// The id of the first cluster in its chain of restores, if it was restored.
@@ -220,7 +223,7 @@ impl ArchiveRound {
     /// Whether `next` would add nothing to this round, provided that no group has changed.
     pub fn is_as_good_as(&self, next: &Self) -> bool {
         self.restorable_time == Some(self.time)
-            && self.shards == next.shards
+            && (&self.shards, self.unreleased_since) == (&next.shards, next.unreleased_since)
             && !next.groups.values().any(|state| next.needs_base(state))
     }
 

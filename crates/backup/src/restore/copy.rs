@@ -69,6 +69,11 @@ impl DataCopy {
         self.time
     }
 
+    /// Set if its cluster was never released, and so lacks what another one acknowledged after this time.
+    pub(super) fn unreleased_since(&self) -> Option<Timestamp> {
+        self.archive.as_ref()?.plan.newest.unreleased_since
+    }
+
     /// The pieces of one of its parts.
     pub fn pieces(&self, part: &BackupPart) -> PieceStream<'_> {
         match &self.archive {

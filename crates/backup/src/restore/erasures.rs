@@ -64,9 +64,10 @@ impl ErasureSet {
         Ok(())
     }
 
-    pub(super) async fn add_copy(&mut self, copy: &DataCopy) -> Result<(), BackupError> {
+    /// The base's shards are restored with their erasures, so those need not be read twice.
+    pub(super) async fn add_copy(&mut self, copy: &DataCopy, is_base: bool) -> Result<(), BackupError> {
         if let Some(contents) = &copy.archive {
-            for (tombstone, record) in contents.erasures().await? {
+            for (tombstone, record) in contents.erasures(!is_base).await? {
                 self.add(&tombstone, record);
             }
         }

@@ -40,7 +40,11 @@ impl LaterOptOuts {
         let Some(since) = base_shards.map(|part| part.at).min() else { return Ok(Self::default()) };
         let mut later = Self { replay: OptOutReplay::new(saturating_add(since, -CLOCK_SKEW_MAX)), parts: Vec::new() };
         for (index, copy) in copies.iter().enumerate().filter(|(_, copy)| copy.time() > base.time()) {
-            let covers = |other: &DataCopy| !other.is_supplement && other.manifest().cluster == copy.manifest().cluster;
+            let covers = |other: &DataCopy| {
+                !other.is_supplement
+                    && other.unreleased_since().is_none()
+                    && other.manifest().cluster == copy.manifest().cluster
+            };
             if copies[index + 1..].iter().any(covers) {
                 continue;
             }

@@ -17,7 +17,7 @@ use crate::{ArchiveHead, BackupError, BackupErrorKind, CompleteBackup, Inventory
 #[derive(Default)]
 pub(super) struct Findings {
     pub copies: Vec<DataCopy>,
-    /// The last round of each related archive, by its address. It is 0 if the archive cannot be reached.
+    /// The last round of each related archive, by its address. It is 0 if the archive cannot be read.
     pub archives: BTreeMap<String, u64>,
     pub unreadable: Vec<String>,
 }
@@ -230,12 +230,15 @@ impl<'a> CopySearch<'a> {
     }
 
     async fn add(&mut self, candidate: Candidate, lead: Lead) -> Result<(), BackupError> {
+        let problems = self.findings.unreadable.len();
         let opened = match &candidate {
             Candidate::Backup(backup) => self.open_backup(backup).await,
             Candidate::Archive(head) => self.open_archive(head).await,
         };
         let copies = opened.unwrap_or_else(|error| {
-            self.findings.unreadable.push(error.message);
+            let advice =
+                if error.kind == BackupErrorKind::Usage { format!(": {}", error.advice) } else { String::new() };
+            self.findings.unreadable.push(error.message + &advice);
             Vec::new()
         });
         // Unrelated clusters can be configured with the same id.
@@ -249,6 +252,11 @@ impl<'a> CopySearch<'a> {
         match &candidate {
             Candidate::Backup(backup) => self.follow_backup(backup),
             Candidate::Archive(head) => self.follow_archive(head),
+        }
+        // The successor must not delete an archive whose opt-outs it may lack.
+        let last = self.findings.archives.get_mut(&candidate.location().address().to_string());
+        if let Some(last) = last.filter(|_| self.findings.unreadable.len() > problems) {
+            *last = 0;
         }
         self.findings.copies.extend(copies);
         Ok(())

@@ -26,7 +26,6 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::group::{leads, startable_group};
 use super::writing::LeaderLocation;
 use super::{SuppressionError, SuppressionList};
-use crate::system::fencing::ArchiveCheck;
 use crate::system::topology::Topology;
 
 /// No delivery attempt starts with an older confirmation. Opt-outs are guaranteed to apply within a second, and the
@@ -74,6 +73,11 @@ impl Default for ListFreshness {
 }
 
 impl ListFreshness {
+    /// Whether the node has had no confirmation for so long that its cluster may have been replaced meanwhile.
+    fn is_out_of_touch(&self) -> bool {
+        self.as_of.is_some_and(|as_of| as_of.elapsed() >= BEHIND_AFTER)
+    }
+
     /// Returns whether the copies are current and complete enough to send a message of this category.
     pub(super) fn allows(&self, category: Category) -> bool {
         match category {
@@ -159,6 +163,9 @@ impl SuppressionList {
             without_quorum_since = (status == CopyStatus::WithoutQuorum).then(|| without_quorum_since.unwrap_or(ended));
             let confirmed = match status {
                 CopyStatus::Current(as_of) => {
+                    if next.is_out_of_touch() {
+                        self.system.repeat_archive_check().await;
+                    }
                     next.as_of = Some(as_of);
                     next.as_of
                 }
@@ -212,7 +219,8 @@ impl SuppressionList {
         let unconfirmed = GroupConfirmation {
             has_quorum: self.has_quorum(&group, for_list),
             is_current,
-            awaits_archive: self.system.topology().archive_check != ArchiveCheck::Done,
+            awaits_archive: self.system.topology().archive_check.is_awaited()
+                || self.freshness.borrow().is_out_of_touch(),
             applied: group.applied().borrow().unwrap_or(0),
             ..GroupConfirmation::default()
         };

@@ -162,6 +162,14 @@ fn build_output(input: &RestoreInput, is_active: bool) -> CommandOutput {
     let mut warnings: Vec<_> =
         input.skipped.iter().map(|cause| format!("skipped opt-outs and erasures: {cause}")).collect();
     warnings.extend(describe_undone_merges(input));
+    warnings.extend(input.later_archive().map(|later| {
+        format!(
+            "warning: {} has the customers and events up to {:.0}. They were left out, and expire after the release. To \
+             keep them, restore that archive into a new cluster instead",
+            later.address(),
+            later.time()
+        )
+    }));
     let mut value = json!({"backup": id, "bytes": manifest.bytes(), "catching_up": true, "decides": is_active, "lost": lost,
         "restored_time": time, "place": address.to_string()});
     if !warnings.is_empty() {
@@ -205,6 +213,10 @@ fn check_compatible(
             manifest.rows_format, cluster.format
         );
         return refused(message, "finish upgrading the cluster first; `baton cluster status` shows its data format");
+    }
+    if cluster.definitions_version > 0 && cluster.catch_up.is_some() {
+        let advice = "continue with `baton cluster release`. To restore something else, initialise a new cluster";
+        return refused("the cluster is already restored".to_owned(), advice);
     }
     if cluster.definitions_version > 0 {
         let message = format!("the cluster already has documents (version {})", cluster.definitions_version);

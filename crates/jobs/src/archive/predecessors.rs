@@ -38,7 +38,12 @@ impl Archiver {
                  directories `base` and `log`"
             )
         };
-        self.predecessors_in(|state| matches!(state, PredecessorState::Ahead(_))).into_iter().map(warning).collect()
+        // Before the release, the better way is to restore that archive.
+        let is_released = self.customers.system.topology().catch_up().is_none();
+        self.predecessors_in(|state| is_released && matches!(state, PredecessorState::Ahead(_)))
+            .into_iter()
+            .map(warning)
+            .collect()
     }
 
     /// The predecessors to which a cluster still writes. A release before data format 11 ignores their marks.
@@ -62,6 +67,9 @@ impl Archiver {
         let topology = self.customers.system.topology();
         first.lineage = topology.restoration.as_ref().map(|restoration| restoration.lineage.to_string());
         let source = &topology.restore_source;
+        if topology.restoration.is_none() {
+            return;
+        }
         for (address, last) in source.archive.clone().into_iter().chain(source.replaced_archives.clone()) {
             first.predecessors.extend(archive::name_in(&address).map(|name| (name.to_owned(), last)));
         }
@@ -74,7 +82,12 @@ impl Archiver {
         let mut last_look = None;
         for tick in 0_u32.. {
             if let Some(round) = self.stored_round().await?.filter(|_| system.may_archive()) {
-                let is_released = system.topology().catch_up().is_none();
+                // A restore that was interrupted or refused has no catch-up either.
+                let catch_up = system.topology().restoration.as_ref().map(|restoration| restoration.catch_up);
+                let is_released = match catch_up.flatten() {
+                    Some(catch_up) => catch_up.finish.is_some(),
+                    None => system.topology().restore_source.replaced_archives.is_empty(),
+                };
                 let has_outlived = round.has_outlived_predecessors(system.now(), self.retention());
                 let occasion = Some((tick / IDLE_INTERVALS, round.archive.clone(), is_released, has_outlived));
                 if std::mem::replace(&mut last_look, occasion.clone()) != occasion {

@@ -27,7 +27,7 @@ use baton_storage::records::splits::SplitRecord;
 use baton_wire::pb::peer::v1 as peer;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::{Archiver, BASE_REQUEST, IDLE_INTERVALS, Result};
 
@@ -69,16 +69,16 @@ impl Archiver {
                 round = self.begin(Some(&round)).await?;
                 continue;
             };
-            system.end_archive_check().await?;
             self.store_status(&round, round.restorable_time, problem).await?;
             let mut next = loop {
                 if !round.has_backlog() {
-                    sleep_until(due).await;
+                    let _ = timeout_at(due, system.until_archive_check_is_awaited()).await;
                 }
                 due = Instant::now() + self.interval();
                 if with_timeout(self.stop_if_replaced(&archive)).await? {
                     return Ok(());
                 }
+                system.end_archive_check().await?;
                 let heartbeat = archive.write_heartbeat(system.now(), self.target.config.interval_seconds);
                 with_timeout(async { Ok(heartbeat.await?) }).await?;
                 let next = self.next_round(&round);
@@ -136,7 +136,7 @@ impl Archiver {
         let now = self.customers.clock.now();
         let backup_at = round.groups.values().map(|group| group.position.at).max().unwrap_or(now).min(now);
         let begin = |update: &mut TopologyUpdate| {
-            update.fall_behind_archive(address, last, backup_at, now);
+            update.fall_behind_archive(address, last, round.restorable_time, backup_at, now);
             Ok(())
         };
         system.administer(AuditedCall::new("catch-up", &AuditActor::component("archive")), begin).await?;
@@ -177,10 +177,12 @@ impl Archiver {
             recipients: self.target.recipients.names.clone(),
         };
         let mut next = round.next(self.customers.system.now(), &schedule);
+        let topology = self.customers.system.topology();
         if self.customers.system.format() >= DataFormat::REPLACED_ARCHIVES {
             next.address = Some(self.address_of(&round.archive));
+            next.unreleased_since =
+                topology.catch_up().map(|_| topology.restore_source.restored_time.unwrap_or_default());
         }
-        let topology = self.customers.system.topology();
         let group_of = |shard| RaftGroup::Shard(shard).number();
         let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
         next.set_shards(topology.slots.ranges().map(|(shard, _)| group_of(shard)).collect(), &children);

@@ -16,6 +16,9 @@ const DAMAGE_SHOWN_MAX: usize = 20;
 pub(crate) fn describe(ArchiveHead { archive, round, is_expired, .. }: &ArchiveHead) -> String {
     let address = archive.location.address();
     match round.restorable_time {
+        Some(_) if round.unreleased_since.is_some() => {
+            format!("{address} is an archive of cluster {}, which was waiting for its release", round.cluster)
+        }
         Some(time) => format!("{address} is an archive of cluster {}, up to {time:.3}", round.cluster),
         None if *is_expired => format!("{address} is an expired archive"),
         None => format!("{address} is an incomplete archive"),

@@ -62,7 +62,7 @@ fn membership(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("disk-comparison", api, |api| {
             api.incarnations.clone().run(api.system.clone(), api.peers.clone())
         }),
-        Job::continuous("archive-check", api, |api| api.system.clone().await_archive_check(api.peers.clone())),
+        Job::continuous("archive-check", api, |api| api.system.clone().follow_archive_checks(api.peers.clone())),
         Job::continuous("peer-address", api, |api| {
             api.system.clone().announce_address(api.routing.local_node().peer_address)
         }),

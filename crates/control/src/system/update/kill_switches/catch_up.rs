@@ -44,7 +44,9 @@ impl TopologyUpdate {
     /// Records what is about to be restored.
     pub fn set_restore_source(&mut self, mut source: RestoreSource) {
         if self.topology.format() < Some(DataFormat::REPLACED_ARCHIVES) {
-            source.replaced_archives.clear();
+            // That format has room for one archive, which matters more than the address of a backup.
+            let newest = std::mem::take(&mut source.replaced_archives).into_iter().rfind(|(_, last)| *last > 0);
+            source.archive = source.archive.clone().filter(|(_, last)| *last > 0).or(newest).or(source.archive);
             source.is_behind_archive = false;
         }
         if self.topology.restore_source != source {
@@ -74,9 +76,16 @@ impl TopologyUpdate {
         Ok(())
     }
 
-    /// Begins a catch-up, because the archive at `address` has continued after the `last` round of this cluster, whose
-    /// data is from `backup_at` or later.
-    pub fn fall_behind_archive(&mut self, address: String, last: u64, backup_at: Timestamp, now: Timestamp) {
+    /// Begins a catch-up, because the archive at `address` has continued after the `last` round of this cluster. That
+    /// round has everything up to `restored_time`, which is `backup_at` in customer time.
+    pub fn fall_behind_archive(
+        &mut self,
+        address: String,
+        last: u64,
+        restored_time: Option<Timestamp>,
+        backup_at: Timestamp,
+        now: Timestamp,
+    ) {
         let mut replaced_archives = self.topology.restore_source.replaced_archives.clone();
         replaced_archives.insert(address.clone(), last);
         self.set_restore_source(RestoreSource {
@@ -84,6 +93,7 @@ impl TopologyUpdate {
             archive: Some((address, last)),
             replaced_archives,
             is_behind_archive: true,
+            restored_time,
             ..RestoreSource::default()
         });
         if let Some(known) = self.topology.restoration.clone() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_backup::archive::{ClusterArchive, Successor};
+use baton_backup::archive::{ClusterArchive, Successor, name_in};
 use baton_backup::{S3Config, StoreDirectory};
 use baton_wire::catch_up::archive_reference;
 use baton_wire::pb::admin::v1 as admin;
@@ -32,6 +32,14 @@ impl OldArchives {
     pub(super) async fn check(&self, waits: bool, now: Timestamp) -> Vec<String> {
         let check = async |address: &str, last: u64| {
             let archive = self.open(address).await?;
+            if let Some(other) = self.other_successor(&archive.successors().await?) {
+                return Ok(Some(format!(
+                    "another restored cluster has already replaced {address}, and archives to {other}"
+                )));
+            }
+            if last == 0 && archive.newest_number().await? > 0 {
+                return Ok(Some(format!("the restore has skipped {address}, which may have newer opt-outs")));
+            }
             let is_running = waits && archive.is_being_written(now).await?;
             Ok::<_, CliError>(if archive.newest_number().await? > last {
                 Some(format!(
@@ -63,6 +71,20 @@ impl OldArchives {
             warnings.push(message);
         }
         Ok(warnings)
+    }
+
+    /// Returns the archive of another successor that the restore has not read. This release would not stop that one.
+    fn other_successor<'s>(&self, marks: &'s [Successor]) -> Option<&'s str> {
+        let others = marks
+            .iter()
+            .filter(|it| (&it.cluster, it.restored_at) != (&self.successor.cluster, self.successor.restored_at));
+        let is_read = |other: &str| {
+            self.rounds
+                .keys()
+                .any(|read| read.starts_with(other) || name_in(other).is_some_and(|it| name_in(read) == Some(it)))
+        };
+        let newest: BTreeMap<_, _> = others.map(|it| ((&it.cluster, it.restored_at), it.archive.as_deref())).collect();
+        newest.into_values().flatten().find(|other| !is_read(other))
     }
 
     async fn open(&self, address: &str) -> Result<ClusterArchive, CliError> {
