@@ -24,7 +24,8 @@ const KNOWN_FAULTS: [KnownFault; 8] = [
     KnownFault { name: "merge-forgets-earlier-entry", is_shown_by: sends_late_order_after_merge },
     // The timestamps decide: `address b x; opt-in a; backup; merge a b; withdraw b late 4; restore-supplement`.
     KnownFault { name: "restore-merges-after-late-opt-out", is_shown_by: restores_merge_and_late_opt_out },
-    // The ids stay apart: `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
+    // The secondary's data is lost:
+    // `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
     KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
     // The customer is missing: `join a x; backup; erase a; allow a; opt-in a; restore-supplement; cart b; merge a b`.
     KnownFault { name: "restore-loses-opt-in", is_shown_by: restores_opt_in_of_erased_id },

@@ -29,7 +29,7 @@ use tally::Tally;
 use world::Failure;
 
 /// The seed of a single run. Only runs for a given time explore, so that an older fault fails nobody's change.
-const SEED: u64 = 51;
+const SEED: u64 = 52;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn generated_histories_agree_with_the_model() {

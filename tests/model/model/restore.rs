@@ -26,6 +26,9 @@ impl Model {
     pub(super) fn restore_older_backup(&mut self) -> Option<()> {
         let (lost, since) = self.return_to_backup()?;
         self.take_opt_outs(&lost, since);
+        for id in self.living().filter(|id| self.ids_of(*id) != lost.ids_of(*id)).collect::<Vec<_>>() {
+            self.take_entries_of_undone_merge(&lost, since, id);
+        }
         Some(())
     }
 
@@ -121,6 +124,25 @@ impl Model {
         }
         for opt_in in record.opt_ins.iter_mut().filter(|opt_in| opt_in.step > backup.step) {
             opt_in.holds = Truth::Maybe;
+        }
+    }
+
+    /// An entry that reached a person's second address through a merge still does when the restore has undone that. A
+    /// new ban on the other id's address must, and any other entry may.
+    fn take_entries_of_undone_merge(&mut self, lost: &Self, since: usize, id: Id) {
+        let now = self.now();
+        let Some(own) = self.customer(id).address else { return };
+        for mailbox in Mailbox::ALL.into_iter().filter(|mailbox| *mailbox != own) {
+            let is_partners = self.holders(mailbox).into_iter().any(|other| lost.primary(other) == lost.primary(id));
+            let is_clear = is_partners
+                && !self.customer(id).former.contains_key(&mailbox)
+                && !lost.list(mailbox).is_erased.is_possible();
+            for entry in lost.list(mailbox).entries.iter().filter(|entry| entry.cause != Cause::Bounce) {
+                let holds = entry.holds & Truth::certain_if(is_clear && entry.cause.is_ban() && entry.step > since);
+                let cause = if entry.cause == Cause::Withdrawal { entry.cause } else { Cause::Inherited };
+                let opt_out = OptOut { cause, author: None, ..entry.holding(holds) };
+                self.customer_mut(id).receive(opt_out.through("an undone merge"), now);
+            }
         }
     }
 
