@@ -269,6 +269,7 @@ fn launch(config: &LocalClusterConfig, directory: &ClusterDirectory, number: usi
     let mut arguments =
         vec!["serve".to_owned(), "--config".to_owned(), directory.settings(number).display().to_string()];
     arguments.extend((config.nodes == 1).then(|| "--init".to_owned()));
+    arguments.extend(config.is_temporary.then(|| "--temporary".to_owned()));
     arguments.extend(settings::options(config, number).flat_map(|options| options.flags.clone()));
     let home = directory.home(number);
     // The node runs in its home.

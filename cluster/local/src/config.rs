@@ -30,6 +30,8 @@ pub struct LocalClusterConfig {
     pub secured: bool,
     /// Whether the nodes of a secured cluster get certificates from `baton cert`, instead of managed ones.
     pub certificate_files: bool,
+    /// Whether the nodes run like those of `baton dev`, which take events before they have documents.
+    pub is_temporary: bool,
     /// Options for all nodes.
     pub every_node: NodeOptions,
     /// Further options for individual nodes, by node number.
@@ -74,10 +76,16 @@ impl LocalClusterConfig {
             relays: false,
             secured: false,
             certificate_files: false,
+            is_temporary: false,
             every_node: NodeOptions::default(),
             per_node: BTreeMap::new(),
             start_max: START_MAX,
         }
+    }
+
+    /// The same for a cluster that takes events before it has documents.
+    pub fn temporary(binary: impl Into<PathBuf>, nodes: usize) -> Self {
+        Self { is_temporary: true, ..Self::new(binary, nodes) }
     }
 }
 

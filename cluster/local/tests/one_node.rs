@@ -22,7 +22,7 @@ fn config() -> LocalClusterConfig {
     let binary = BINARY.get_or_init(|| {
         binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref()).unwrap()
     });
-    let mut config = LocalClusterConfig::new(binary, 1);
+    let mut config = LocalClusterConfig::temporary(binary, 1);
     config.shard_count = 2;
     config.elections = Some(ElectionTimeouts { heartbeat_ms: 50, election_min_ms: 150, election_max_ms: 250 });
     config

@@ -47,7 +47,7 @@ impl LocalClusterArgs {
             Some(binary) => binary.canonicalize().map_err(|error| format!("{}: {error}", binary.display()))?,
             None => sibling_binary()?,
         };
-        let mut config = LocalClusterConfig::new(binary, self.nodes);
+        let mut config = LocalClusterConfig::temporary(binary, self.nodes);
         config.directory.clone_from(&self.keep);
         config.shard_count = self.shards;
         config.cluster_id.clone_from(&self.cluster_id);
