@@ -60,7 +60,7 @@ fn state_of_an_archive_matches_golden_bytes() {
 }
 
 #[test]
-fn a_restore_source_with_continued_journeys_matches_golden_bytes() {
+fn a_restore_source_with_continued_journeys_or_replaced_archives_matches_golden_bytes() {
     let source = RestoreSource {
         has_begun: true,
         archive: Some(("s3://b".to_owned(), 7)),
@@ -68,11 +68,19 @@ fn a_restore_source_with_continued_journeys_matches_golden_bytes() {
         is_rehearsal: false,
         restored_time: Some(Timestamp::from_second(1).unwrap()),
         continued_journeys: vec!["news".parse().unwrap()],
+        ..RestoreSource::default()
     };
-    let written = [text(&archive::restore_source_write(&source))];
-    assert_eq!(golden("restore-source-2.txt", &written), written);
-    let directory = tempfile::tempdir().unwrap();
-    assert_eq!(archive::restore_source(stored(&directory, "restore-source-2.txt").as_ref()).unwrap(), source);
+    let replacing = RestoreSource {
+        replaced_archives: [("s3://a".to_owned(), 5), ("s3://b".to_owned(), 7)].into(),
+        is_behind_archive: true,
+        ..source.clone()
+    };
+    for (file, source) in [("restore-source-2.txt", source), ("restore-source-3.txt", replacing)] {
+        let written = [text(&archive::restore_source_write(&source))];
+        assert_eq!(golden(file, &written), written);
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(archive::restore_source(stored(&directory, file).as_ref()).unwrap(), source);
+    }
 }
 
 #[test]

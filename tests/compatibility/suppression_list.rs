@@ -185,3 +185,12 @@ fn imported_entry_matches_golden_bytes() {
         rows::record(stored(&directories[1], "suppression-list-3.txt").as_ref(), ListKey(1)).unwrap().unwrap();
     assert!(record.undo_import(ImportId::from_name("list.csv")));
 }
+
+#[test]
+fn the_address_of_an_erased_message_matches_golden_bytes() {
+    let written = [text(&rows::erased_message_write(ListKey(1), ListKey(2)))];
+    assert_eq!(golden("erased-message-1.txt", &written), written);
+    let directory = tempfile::tempdir().unwrap();
+    let read = stored(&directory, "erased-message-1.txt");
+    assert_eq!(rows::erased_message_address(read.as_ref(), ListKey(1)).unwrap(), Some(ListKey(2)));
+}
