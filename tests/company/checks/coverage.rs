@@ -24,7 +24,10 @@ const ABSENT: [(&str, &[&str]); 4] = [
             "ClusterService/RemoveNode",
         ],
     ),
-    ("it needs TLS, which the company's nodes do not have", &["AccessService/CloseCluster"]),
+    (
+        "it is for TLS and API keys, which the company's callers do not use",
+        &["AccessService/CloseCluster", "AccessService/CreateLoginLink", "AccessService/GetAuthority"],
+    ),
 ];
 
 /// A reading method counts only if it has succeeded after the story, which made `calls_of_the_story`.
