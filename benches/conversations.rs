@@ -21,7 +21,7 @@ async fn main() -> anyhow::Result<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let cluster = LocalCluster::start(LocalClusterConfig {
         directory: Some(directory.path().to_owned()),
-        ..LocalClusterConfig::new(&binary, 1)
+        ..LocalClusterConfig::temporary(&binary, 1)
     })
     .await?;
     let client = TestCaller::new(cluster.node(1).endpoint()).client();

@@ -19,6 +19,7 @@ turn() {
     "$1" serve --init &
     node=$!
     "$client" cluster health --wait >/dev/null 2>&1
+    "$client" apply -f "$directory/documents.yaml" >/dev/null
     # Compactions of the turn before must not count.
     local before=-100 count
     until (($(ticks) - before < 15)); do before=$(ticks) && sleep 1; done
@@ -30,6 +31,8 @@ turn() {
     kill "$node" && wait "$node"
 }
 
+# A new cluster takes no events before it has documents.
+echo '{kind: Channel, id: app, type: inbox}' >"$directory/documents.yaml"
 seq "$customers" |
     awk '{printf "{\"type\":\"identify\",\"userId\":\"c%s\",\"messageId\":\"0\",\"traits\":{\"plan\":\"pro\"}}\n", $1}' >"$directory/events.jsonl"
 turn "$1"

@@ -31,8 +31,10 @@ async fn main() -> anyhow::Result<()> {
     let mut out = std::io::stdout();
     let binary = binary_under_test(std::env::var_os(BINARY_VARIABLE), std::env::var_os("CARGO").as_deref())?;
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    let mut config =
-        LocalClusterConfig { directory: Some(directory.path().join("cluster")), ..LocalClusterConfig::new(&binary, 1) };
+    let mut config = LocalClusterConfig {
+        directory: Some(directory.path().join("cluster")),
+        ..LocalClusterConfig::temporary(&binary, 1)
+    };
     config.every_node.settings = format!("{RETENTION}\nclock.test_start = '{START}'").parse()?;
     let mut cluster = LocalCluster::start(config).await?;
     let node = cluster.node_mut(1);

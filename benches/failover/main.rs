@@ -65,7 +65,7 @@ async fn main() -> anyhow::Result<()> {
         return report_moving(&mut out, moving::measure(binary, options.shards).await?);
     }
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("cannot create a temporary directory")?;
-    let mut config = LocalClusterConfig::new(binary, NODES);
+    let mut config = LocalClusterConfig::temporary(binary, NODES);
     config.directory = Some(directory.path().join("cluster"));
     config.shard_count = options.shards;
     let mut cluster = LocalCluster::start(config).await?;

@@ -34,7 +34,7 @@ pub struct MoveMeasurements {
 
 /// Starts a cluster, fills it, and moves all replicas of a node away and back.
 pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<MoveMeasurements> {
-    let mut config = LocalClusterConfig::new(binary, NODES);
+    let mut config = LocalClusterConfig::temporary(binary, NODES);
     config.shard_count = shards;
     let mut cluster = LocalCluster::start(config).await?;
     let client = Client::connect(ClientConfig::to(cluster.endpoints()))?;

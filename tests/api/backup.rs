@@ -7,11 +7,13 @@ mod buckets;
 mod catch_up;
 mod choice;
 mod encryption;
+mod fencing;
 mod gate;
 mod keys;
 mod lost_time;
 mod send_ids;
 mod shard_count;
+mod union;
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -19,7 +21,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::harness::{NodeProcess, accepted, apply, track};
+use crate::harness::{NodeProcess, accepted, apply, get, track};
 
 const SHARDS: u64 = 4;
 
@@ -35,10 +37,13 @@ steps:
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_backup_reads_only_what_has_changed() {
     let (node, backups) = node().await;
+    assert_eq!(restorable_age(&node).await, "0.0");
     let first = back_up(&node, &backups, &[]).await;
     assert_eq!((first["unchanged"].as_u64(), mode(&backups), mode(&backup_path(&first))), (Some(0), 0o700, 0o700));
     // Longer than the interval at which the counts of event names are stored.
     tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+    let age: f64 = restorable_age(&node).await.parse().unwrap();
+    assert!((5.0..600.0).contains(&age), "{age}");
     let second = back_up(&node, &backups, &[]).await;
     assert_eq!(second["unchanged"], SHARDS);
     visit(&node, "ada", 2).await;
@@ -76,8 +81,7 @@ async fn interrupted_backup_is_ignored() {
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4));
     assert!(stderr.contains(" is not a backup, or is incomplete"), "{stderr}");
-    let (code, restored) = run(&node, &["restore", all]).await;
-    assert_eq!((code, &restored["decides"]), (0, &json!(true)));
+    assert_eq!(node.restore(all).await["place"], run(&node, &["backup", "verify", all]).await.1["place"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -117,7 +121,8 @@ async fn every_damaged_file_is_named() {
     assert_eq!((code, &verified["damaged"]), (7, &json!(damaged)));
     let node = NodeProcess::start().await;
     let output = node.command(&["restore", all]).await;
-    assert!(String::from_utf8(output.stderr).unwrap().contains(&damaged[0]));
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(damaged.iter().any(|damage| stderr.contains(damage)), "{stderr}");
     assert_eq!(output.status.code(), Some(3));
 }
 
@@ -155,6 +160,11 @@ async fn refusal(node: &NodeProcess, args: &[&str]) -> String {
     let output = node.command(args).await;
     assert!(!output.status.success(), "{args:?} succeeded");
     String::from_utf8(output.stderr).unwrap()
+}
+
+async fn restorable_age(node: &NodeProcess) -> String {
+    let metrics = get(node.http(), "/metrics").await.unwrap().body;
+    metrics.lines().find_map(|line| line.strip_prefix("baton_restorable_age_seconds ")).unwrap().to_owned()
 }
 
 fn backup_path(backup: &Value) -> PathBuf {

@@ -172,7 +172,7 @@ async fn a_conversation_follows_a_merge_a_split_and_a_restore_until_it_is_erased
 
     old.run(&format!("backup {}", old.file("backups"))).await;
     let new = CustomerFixture::configured(3, MONDAY, "").await;
-    new.run(&format!("restore {}", old.file("backups"))).await;
+    new.operator().restore(&old.file("backups")).await;
     assert_eq!(queue(&new, "open").await, "ada ben");
 
     old.erase("ada").await;

@@ -9,7 +9,7 @@ use crate::harness::{baton, eventually, track};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_accepted_event_counts_once_on_any_node_and_is_stored() {
-    let mut config = LocalClusterConfig::new(baton(), 3);
+    let mut config = LocalClusterConfig::temporary(baton(), 3);
     config.every_node.settings = "telemetry = {json = true, filter = 'baton_api::events=debug'}".parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());

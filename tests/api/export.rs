@@ -271,9 +271,8 @@ async fn a_restored_cluster_and_lost_progress_are_refused() {
     export.run(&node, 0).await;
     // Both nodes are configured with the same `cluster.id`.
     assert!(export.run(&restored, 3).await.to_string().contains("is an export of another cluster"));
-    for (node, verb) in [(&node, "backup"), (&restored, "restore")] {
-        assert!(node.command(&[verb, backup.path().to_str().unwrap()]).await.status.success());
-    }
+    assert!(node.command(&["backup", backup.path().to_str().unwrap()]).await.status.success());
+    restored.restore(backup.path().to_str().unwrap()).await;
     assert!(export.run(&restored, 3).await.to_string().contains("is an export of another cluster"));
     let checkpoint = export.files("_state").pop_first().unwrap();
     let mut bytes = fs::read(&checkpoint).unwrap();
@@ -288,9 +287,10 @@ async fn a_restored_cluster_and_lost_progress_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn competing_runs_write_each_event_once_while_events_arrive_and_a_leader_dies() {
-    let mut cluster = LocalCluster::start(LocalClusterConfig { shard_count: 6, ..LocalClusterConfig::new(baton(), 3) })
-        .await
-        .unwrap();
+    let mut cluster =
+        LocalCluster::start(LocalClusterConfig { shard_count: 6, ..LocalClusterConfig::temporary(baton(), 3) })
+            .await
+            .unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());
     let export = Export::new();
     send_many(&caller, 0..2_000, 200, 5_000).await;
@@ -369,7 +369,7 @@ async fn an_export_after_a_restore_lists_earlier_erasures_and_tells_two_restores
     caller.run(&format!("backup {} --supplement", backup.path().display())).await;
     let restore = async || {
         let (node, caller, _) = start("").await;
-        caller.run(&format!("restore {}", backup.path().display())).await;
+        caller.restore(backup.path().to_str().unwrap()).await;
         (node, caller)
     };
     let (first, caller) = restore().await;

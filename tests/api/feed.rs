@@ -126,7 +126,7 @@ async fn consumer_is_notified_of_expired_changes_and_a_restore() {
 
     old.run(&format!("backup {}", old.file("backups"))).await;
     let new = CustomerFixture::configured(3, MONDAY, "").await;
-    new.run(&format!("restore {}", old.file("backups"))).await;
+    new.operator().restore(&old.file("backups")).await;
     assert!(new.refusal("feed read crm").await.contains("was restored"));
     new.ingest([did("ada", "Ordered")]).await;
     new.run("feed reset crm").await;

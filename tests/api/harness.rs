@@ -15,7 +15,7 @@ pub(crate) use documents::{apply, files};
 pub(crate) use ingest::{accepted, ingest, result};
 pub(crate) use ingress::{IngressFixture, gzip};
 pub(crate) use node::{FILE_SINK, NodeProcess};
-pub(crate) use secured::{TestEventStream, start_secured, start_with_certificate_files};
+pub(crate) use secured::{TestEventStream, start_secured, start_secured_and_gated, start_with_certificate_files};
 pub(crate) use sinks::TestSinks;
 pub(crate) use smtp_server::ScriptedSmtpServer;
 pub(crate) use tests::binary::baton;

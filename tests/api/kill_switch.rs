@@ -49,14 +49,7 @@ async fn set_kill_switch(
 ) -> Result<Vec<admin::KillSwitch>, tonic::Status> {
     let by = "ada".to_owned();
     let reason = "the price is wrong".to_owned();
-    let request = admin::SetKillSwitchRequest {
-        by,
-        scope: Some(scope),
-        off: duration_ms == 0,
-        reason,
-        duration_ms,
-        drop_before: None,
-    };
+    let request = admin::SetKillSwitchRequest { by, scope: Some(scope), off: duration_ms == 0, reason, duration_ms };
     Ok(node.connection().cluster().set_kill_switch(request).await?.into_inner().switches)
 }
 

@@ -79,7 +79,7 @@ async fn a_backup_of_format_7_keeps_its_texts_and_the_addresses_that_opted_out()
     std::fs::copy(released.path().join("node.toml"), directory.path().join("node.toml")).unwrap();
     let node = NodeProcess::open(directory).await;
     operator(&node).run("cluster advance-clock 2026-03-02T16:00:00Z").await;
-    operator(&node).run(&format!("restore {}", released.path().join("backup").display())).await;
+    operator(&node).restore(released.path().join("backup").to_str().unwrap()).await;
     check_former_addresses_are_listed(&node).await;
     check_bill_is_shown_and_resent(&node).await;
 }

@@ -116,7 +116,7 @@ async fn an_outdated_or_invalid_proposal_is_refused() {
     config.every_node.settings = "cluster.fallback_time_zone = 'Asia/Kolkata'".parse().unwrap();
     let restored = LocalCluster::start(config).await.unwrap();
     let successor = TestCaller::new(restored.node(1).endpoint());
-    successor.run(&format!("restore {}", backups.path().display())).await;
+    successor.restore(backups.path().to_str().unwrap()).await;
     shop.cluster.node_mut(1).kill().await.unwrap();
     for caller in [caller, successor] {
         let listed: Value =

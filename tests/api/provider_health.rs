@@ -107,7 +107,7 @@ async fn relay_outage_is_reported_until_it_ends() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_shards_stops_measuring_a_provider_as_failing() {
     let port = ReservedPort::reserve().unwrap();
-    let mut config = LocalClusterConfig::new(tests::binary::baton(), 3);
+    let mut config = LocalClusterConfig::temporary(tests::binary::baton(), 3);
     config.shard_count = 1;
     config.every_node.settings = settings(port.address(), "").parse().unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();

@@ -284,10 +284,14 @@ async fn check_responses(node: &NodeProcess, answers: &Value) {
         };
         eventually("the list is indexed", has_members).await;
     }
-    if let Some(sync) = answers.get("sync") {
-        let is_synced = async || includes(&ask(&["sync", "list"]).await["syncs"][0], sync).then_some(());
-        eventually("the sync has its members", is_synced).await;
-    }
+    check_sync(node, answers.get("sync")).await;
+}
+
+async fn check_sync(node: &NodeProcess, recorded: Option<&Value>) {
+    let Some(recorded) = recorded else { return };
+    let listed = async || normalise_numbers(json_output(node, &["sync", "list"]).await);
+    eventually("the sync has its members", async || includes(&listed().await["syncs"][0], recorded).then_some(()))
+        .await;
 }
 
 /// The API key that the release issued is still accepted.
@@ -328,7 +332,7 @@ async fn check_later_messages(node: &NodeProcess, answers: &Value) {
 async fn check_data_directory(format: u32) {
     let directory = unpacked(format);
     let answers = recorded_responses(directory.path());
-    let mut node = NodeProcess::open(directory).await;
+    let mut node = NodeProcess::open_gated(directory).await;
     check_responses(&node, &answers).await;
     if format < 9 {
         let shards = json_output(&node, &["cluster", "status"]).await["shards"].as_array().unwrap().len();
@@ -357,24 +361,30 @@ async fn empty_node(released: &TempDir, shard_count: Option<u32>) -> NodeProcess
         config["cluster"]["shard_count"] = count.into();
     }
     std::fs::write(directory.path().join("node.toml"), config.to_string()).unwrap();
-    NodeProcess::open(directory).await
+    NodeProcess::open_gated(directory).await
 }
 
 async fn check_backup(format: u32, shard_count: Option<u32>) {
     let released = unpacked(format);
     let node = empty_node(&released, shard_count).await;
     let backup = released.path().join("backup");
-    let restored = node.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await;
-    assert!(restored.status.success(), "{}", String::from_utf8_lossy(&restored.stderr));
+    let operator = TestCaller::new(node.endpoint().to_owned());
+    operator.run(&format!("restore {}", backup.display())).await;
     let mut answers = after_restore(recorded_responses(released.path()));
     if format == 9 {
-        // A restore makes idle customers adopt the newest documents. This is what that changed in the release.
-        for (pointer, value) in answers["changed_by_adoption"].take().as_object().unwrap() {
-            *answers.pointer_mut(pointer).unwrap() = value.clone();
-        }
         answers = after_resharding(answers);
     }
+    // These are compared before the release, which moves the clock. Adoptions and syncs wait for it.
+    for recorded in answers.get_mut("commands").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(output) = recorded["output"].as_object_mut() {
+            output.remove("is_adopting");
+        }
+    }
+    let sync = answers.as_object_mut().unwrap().remove("sync");
     check_responses(&node, &answers).await;
+    operator.release_at_the_copy().await;
+    operator.run("cluster check").await;
+    check_sync(&node, sync.as_ref()).await;
 }
 
 /// Restores an archive, and releases the cluster. Its predecessor was killed in the given minute.
@@ -400,7 +410,7 @@ async fn messages_in_a_released_backup_keep_their_content() {
     let backup = released.path().join("backup");
     let new = empty_node(&released, None).await;
     let old = NodeProcess::open(released).await;
-    assert!(new.command(&["restore", "--by", "tests", backup.to_str().unwrap()]).await.status.success());
+    new.restore(backup.to_str().unwrap()).await;
     let messages = answers["customers"]
         .as_object()
         .unwrap()

@@ -11,7 +11,7 @@ use tests::caller::TestCaller;
 use tests::curl::curl;
 use tokio::process::{Child, Command};
 
-use crate::harness::{baton, eventually, start_secured};
+use crate::harness::{baton, eventually, start_secured_and_gated};
 
 /// Runs a command with nothing but the context that the first start has saved.
 async fn with_context(cluster: &LocalCluster, words: &str) -> Option<String> {
@@ -47,7 +47,7 @@ async fn join_until(token: &str, expected: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_start_saves_an_admin_context_and_logs_no_secret() {
-    let (cluster, _) = start_secured("telemetry.filter = 'info,baton=trace'").await;
+    let (cluster, _) = start_secured_and_gated("telemetry.filter = 'info,baton=trace'").await;
     let keys = eventually("the context works", async || with_context(&cluster, "key list").await).await;
     assert!(keys.contains("first-admin"), "{keys}");
     let home = cluster.node(1).home();
@@ -63,7 +63,7 @@ async fn the_first_start_saves_an_admin_context_and_logs_no_secret() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_link_works_once_and_with_the_roles_of_its_key() {
-    let (_cluster, admin) = start_secured("").await;
+    let (_cluster, admin) = start_secured_and_gated("").await;
     let analyst = admin.with_key("create analyst --role read").await;
     let (link, other) = tokio::join!(analyst.run("console"), analyst.run("console"));
     assert_ne!(link, other);
@@ -90,7 +90,7 @@ async fn a_login_link_works_once_and_with_the_roles_of_its_key() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_joins_with_a_token_alone_unless_that_was_replaced_or_has_expired() {
-    let (_cluster, admin) = start_secured("").await;
+    let (_cluster, admin) = start_secured_and_gated("").await;
     let replaced = token(&admin, "").await;
     let brief = token(&admin, " --renew --for 1s").await;
     join_until(&replaced, "does not match this cluster").await;
@@ -107,14 +107,14 @@ async fn a_node_joins_with_a_token_alone_unless_that_was_replaced_or_has_expired
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_joining_node_does_not_trust_another_cluster_at_its_seed() {
-    let ((ours, admin), (theirs, _)) = tokio::join!(start_secured(""), start_secured(""));
+    let ((ours, admin), (theirs, _)) = tokio::join!(start_secured_and_gated(""), start_secured_and_gated(""));
     let [seed, impostor] = [&ours, &theirs].map(|cluster| cluster.node(1).peer().to_string());
     join_until(&token(&admin, "").await.replace(&seed, &impostor), "not signed by a trusted CA").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_secured_cluster_stays_secured_with_the_setting_that_opens_one() {
-    let (mut cluster, admin) = start_secured("").await;
+    let (mut cluster, admin) = start_secured_and_gated("").await;
     let file = cluster.directory().join("node-1.toml");
     let opened = fs::read_to_string(&file).unwrap().replace("insecure_plaintext = false", "insecure_plaintext = true");
     assert!(opened.contains("insecure_plaintext = true"));
@@ -127,13 +127,13 @@ async fn a_secured_cluster_stays_secured_with_the_setting_that_opens_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_restore_a_service_connects_with_its_old_key_and_ca_file() {
-    let (old, old_admin) = start_secured("").await;
+    let (old, old_admin) = start_secured_and_gated("").await;
     old_admin.apply("{kind: Segment, id: all, rule: customer.id != ''}").await;
     let service = old_admin.with_key("create shop --role ingest").await;
     let backups = old.directory().join("backups");
     old_admin.run(&format!("backup {}", backups.display())).await;
 
-    let (_new, admin) = start_secured("cluster.await_restore = true").await;
+    let (_new, admin) = start_secured_and_gated("").await;
     let service = TestCaller { endpoint: admin.endpoint.clone(), ..service };
     assert!(service.try_run("event send ada Seen").await.unwrap_err().contains("not signed by a trusted CA"));
     admin.run(&format!("restore {}", backups.display())).await;
@@ -165,7 +165,7 @@ async fn a_script_can_wait_for_the_health_of_the_node_that_it_has_just_started()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_later_start_saves_the_context_if_the_cluster_has_no_key() {
-    let (mut cluster, admin) = start_secured("").await;
+    let (mut cluster, admin) = start_secured_and_gated("").await;
     for key in ["first-admin", "admin"] {
         admin.run(&format!("key revoke {key}")).await;
     }

@@ -51,7 +51,7 @@ impl StatsFixture {
         let mut config = LocalClusterConfig {
             shard_count: 3,
             elections: Some(ElectionTimeouts::RELAXED),
-            ..LocalClusterConfig::new(baton(), nodes)
+            ..LocalClusterConfig::temporary(baton(), nodes)
         };
         config.every_node.settings = SETTINGS.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();

@@ -173,8 +173,7 @@ async fn one_click_unsubscribes_but_a_get_or_altered_link_does_not() {
         404,
         "another cluster has another key"
     );
-    let output = restored.command(&["restore", &backup]).await;
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    restored.restore(&backup).await;
     let done = eventually("the link works", async || {
         let done = post(public_address(&log(&restored)), link, "shown=news&topic=news&wish=ticked").await;
         (done.status == 200).then_some(done)
@@ -207,7 +206,7 @@ async fn without_a_public_url_messages_have_no_link_and_publish_warns() {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_serves_the_links_of_all() {
     let sinks = TestSinks::start().await;
-    let mut config = LocalClusterConfig::new(baton(), 2);
+    let mut config = LocalClusterConfig::temporary(baton(), 2);
     config.shard_count = 4;
     config.every_node.settings =
         format!("telemetry = {{json = true}}\n{PUBLIC}{}", sinks.sections("app")).parse().unwrap();

@@ -14,6 +14,7 @@ use baton_wire::instant;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
+use tests::caller::TestCaller;
 use tests::enrolments::{documents, verify};
 use tests::events::track;
 
@@ -54,6 +55,7 @@ async fn restored_cluster_has_the_same_data_and_continues_under_load() {
     let output = run_cli(&restore, &endpoint).await;
     assert!(output.contains(&format!("restored {SHARDS} shards and the documents (")), "{output}");
     assert!(output.contains("; all shards have a leader\n"), "{output}");
+    TestCaller::new(endpoint.clone()).release_at_the_copy().await;
     for customer in (0..CUSTOMERS).map(customer) {
         verify(&customer, &settled(&client, &customer).await, EVENTS);
     }
@@ -107,6 +109,7 @@ async fn survivor_of_a_lost_quorum_is_restored_into_a_new_cluster_under_load() {
     let output = run_cli(&format!("baton restore {}", backup.display()), &endpoint).await;
     assert!(output.contains(&format!("restored {SHARDS} shards and the documents (")), "{output}");
     assert!(output.contains("; all shards have a leader\n"), "{output}");
+    TestCaller::new(endpoint.clone()).release().await;
     let output = run_cli("baton cluster kill-switch", &endpoint).await;
     assert!(output.contains(&format!("channel {CHANNEL}")), "what was held is held: {output}");
     let repeated = client.ingest(events()).await;

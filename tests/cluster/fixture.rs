@@ -75,7 +75,7 @@ impl ClusterFixture {
     pub(crate) async fn start_with(change: impl FnOnce(&mut LocalClusterConfig)) -> Self {
         let turn = lock_cluster_tests().await;
         let hook = sink().await;
-        let mut config = LocalClusterConfig::new(baton(), 3);
+        let mut config = LocalClusterConfig::temporary(baton(), 3);
         config.shard_count = SHARDS;
         config.elections = Some(ElectionTimeouts::RELAXED);
         config.relays = true;

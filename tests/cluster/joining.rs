@@ -18,7 +18,7 @@ const WAIT: Duration = Duration::from_secs(15);
 #[tokio::test(flavor = "multi_thread")]
 async fn shard_count_mismatch_is_reported_on_join() {
     let _turn = lock_cluster_tests().await;
-    let mut config = LocalClusterConfig::new(baton(), 2);
+    let mut config = LocalClusterConfig::temporary(baton(), 2);
     config.shard_count = SHARDS;
     let other: Table = "cluster.shard_count = 64".parse().unwrap();
     config.per_node.entry(2).or_default().settings = other;
@@ -38,7 +38,7 @@ async fn shard_count_mismatch_is_reported_on_join() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_token_is_reported_with_a_remedy() {
     let _turn = lock_cluster_tests().await;
-    let cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 2)).await.unwrap();
+    let cluster = LocalCluster::start(LocalClusterConfig::temporary(baton(), 2)).await.unwrap();
     let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(baton());
     let settings = [
@@ -59,7 +59,7 @@ async fn wrong_token_is_reported_with_a_remedy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn old_token_is_rejected_after_renewal() {
     let _turn = lock_cluster_tests().await;
-    let mut config = LocalClusterConfig::new(baton(), 2);
+    let mut config = LocalClusterConfig::temporary(baton(), 2);
     config.shard_count = SHARDS;
     config.late_nodes = 1;
     let mut cluster = LocalCluster::start(config).await.unwrap();
@@ -97,7 +97,7 @@ async fn old_token_is_rejected_after_renewal() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_not_removed_before_its_successor_has_the_suppression_list() {
     let _turn = lock_cluster_tests().await;
-    let mut config = LocalClusterConfig::new(baton(), 2);
+    let mut config = LocalClusterConfig::temporary(baton(), 2);
     config.shard_count = 2;
     config.late_nodes = 1;
     let mut cluster = LocalCluster::start(config).await.unwrap();

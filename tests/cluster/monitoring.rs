@@ -13,7 +13,7 @@ const LOST_NODE: usize = 3;
 #[tokio::test(flavor = "multi_thread")]
 async fn node_loss_and_return_are_reported() {
     let _turn = lock_cluster_tests().await;
-    let mut config = LocalClusterConfig::new(baton(), 3);
+    let mut config = LocalClusterConfig::temporary(baton(), 3);
     config.shard_count = SHARDS;
     config.elections = Some(ElectionTimeouts::RELAXED);
     let mut cluster = LocalCluster::start(config).await.unwrap();

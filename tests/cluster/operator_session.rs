@@ -30,7 +30,9 @@ async fn operator_session_matches_the_manual() {
     config.shard_count = 8;
     config.elections = Some(ElectionTimeouts::RELAXED);
     let mut cluster = LocalCluster::start(config).await.unwrap();
-    TestCaller::new(cluster.node(1).endpoint()).until_settled().await;
+    let operator = TestCaller::new(cluster.node(1).endpoint());
+    operator.apply("{kind: Topic, id: news, default: subscribed}").await;
+    operator.until_settled().await;
     let written = std::fs::read_to_string(MANUAL).unwrap();
     let happened = run_session(&written, &cluster.endpoints()[0]).await;
     if std::env::var("BATON_GOLDEN").is_ok_and(|value| value == "write") {

@@ -58,7 +58,7 @@ async fn a_node_without_a_quorum_is_soon_not_ready_and_says_why() {
 
 /// Three nodes that are ready.
 pub(crate) async fn three_nodes() -> LocalCluster {
-    let mut config = LocalClusterConfig::new(baton(), 3);
+    let mut config = LocalClusterConfig::temporary(baton(), 3);
     config.shard_count = SHARDS;
     config.elections = Some(ElectionTimeouts::RELAXED);
     LocalCluster::start(config).await.unwrap()

@@ -203,7 +203,7 @@ async fn a_replica_that_died_after_catching_up_gets_no_vote() {
 
 /// A cluster with one shard and no load, of which the last nodes are not started yet.
 async fn start(nodes: usize, later: usize) -> LocalCluster {
-    let mut config = LocalClusterConfig::new(baton(), nodes);
+    let mut config = LocalClusterConfig::temporary(baton(), nodes);
     config.shard_count = 1;
     config.late_nodes = later;
     config.elections = Some(ElectionTimeouts::RELAXED);

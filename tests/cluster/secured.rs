@@ -38,7 +38,7 @@ async fn cluster(secured: bool, later: usize) -> LocalCluster {
         late_nodes: later,
         shard_count: 3,
         elections: Some(ElectionTimeouts::RELAXED),
-        ..LocalClusterConfig::new(baton(), 3 + later)
+        ..LocalClusterConfig::temporary(baton(), 3 + later)
     };
     LocalCluster::start(config).await.unwrap()
 }
@@ -195,7 +195,7 @@ async fn managed_cluster(nodes: usize) -> LocalCluster {
         secured: true,
         shard_count: 3,
         elections: Some(ElectionTimeouts::RELAXED),
-        ..LocalClusterConfig::new(baton(), nodes)
+        ..LocalClusterConfig::temporary(baton(), nodes)
     };
     config.every_node.settings = "node.certificate_minutes = 1".parse().unwrap();
     LocalCluster::start(config).await.unwrap()

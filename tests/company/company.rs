@@ -77,7 +77,7 @@ impl Company {
         let disks = FaultyDisks::build();
         let files = TempDir::new().unwrap();
         let now = FIRST_MONDAY.parse().unwrap();
-        let cluster = start_cluster(&providers, &disks, files.path(), now, false).await;
+        let cluster = start_cluster(&providers, &disks, files.path(), now).await;
         let cli = TestCaller::new(cluster.node(1).endpoint());
         cli.until_settled().await;
         let directory = files.path().join("export").display().to_string();
@@ -107,7 +107,7 @@ impl Company {
             node.kill().await.unwrap();
         }
         self.now += SignedDuration::from_hours(1);
-        self.cluster = start_cluster(&self.providers, &self.disks, self.files.path(), self.now, true).await;
+        self.cluster = start_cluster(&self.providers, &self.disks, self.files.path(), self.now).await;
         self.cli = TestCaller::new(self.node().endpoint());
         self.channel = self.cli.channel().await;
         self.client = self.cli.client();
@@ -207,20 +207,13 @@ impl Company {
     }
 }
 
-async fn start_cluster(
-    providers: &Providers,
-    disks: &FaultyDisks,
-    files: &Path,
-    now: Timestamp,
-    awaits_restore: bool,
-) -> LocalCluster {
+async fn start_cluster(providers: &Providers, disks: &FaultyDisks, files: &Path, now: Timestamp) -> LocalCluster {
     let mut config = LocalClusterConfig::new(baton(), 3);
     config.shard_count = 2;
     config.elections = Some(ElectionTimeouts::RELAXED);
     let settings = format!(
         "telemetry.json = true
          clock.test_start = '{now}'
-         cluster.await_restore = {awaits_restore}
          archive = {{location = '{}', interval_seconds = 2}}
          public = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}
          delivery.attempts_max = 2

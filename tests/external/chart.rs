@@ -190,6 +190,7 @@ async fn upgrades_need_ready_pods(directory: &Path) {
 }
 
 async fn keys_work(release: &HelmRelease) {
+    socket(release).apply("{kind: Topic, id: news, default: subscribed}").await;
     let key = |secret: &str| release.secret(secret).remove("key").unwrap();
     let shop = key("baton-key-shop");
     let ada = r#"{"userId": "ada", "traits": {"last_name": "Lovelace"}}"#;

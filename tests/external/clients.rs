@@ -73,7 +73,7 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
         secured: true,
         shard_count: 3,
         elections: Some(ElectionTimeouts::RELAXED),
-        ..LocalClusterConfig::new(baton(), 3)
+        ..LocalClusterConfig::temporary(baton(), 3)
     };
     // Most batches then have events to retry, which later batches must not overtake.
     config.every_node.settings = "actors.customer_queue_max = 16".parse().unwrap();

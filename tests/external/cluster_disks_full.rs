@@ -32,7 +32,7 @@ pub(crate) async fn cluster_recovers_from_full_disks() -> Result<String, Skipped
         disks.push(SmallDisk::mount(&nodes.join(format!("node-{node}/data")), DISK_MIB).await?);
     }
     let homes = disks.iter().enumerate().map(|(at, disk)| (at + 1, disk, nodes.join(format!("node-{}", at + 1))));
-    let mut config = LocalClusterConfig::new(baton_on(directory.path(), &homes.collect::<Vec<_>>()), NODES);
+    let mut config = LocalClusterConfig::temporary(baton_on(directory.path(), &homes.collect::<Vec<_>>()), NODES);
     config.directory = Some(nodes);
     config.shard_count = 4;
     config.elections = Some(ElectionTimeouts::RELAXED);

@@ -27,7 +27,7 @@ pub(crate) async fn leader_low_on_space_transfers_leadership() -> Result<String,
     let nodes = directory.path().join("nodes");
     let home = nodes.join(format!("node-{NODE}"));
     let disk = SmallDisk::mount(&home.join("data"), DISK_MIB).await?;
-    let mut config = LocalClusterConfig::new(baton_on(directory.path(), &[(NODE, &disk, home)]), 3);
+    let mut config = LocalClusterConfig::temporary(baton_on(directory.path(), &[(NODE, &disk, home)]), 3);
     config.directory = Some(nodes);
     config.shard_count = SHARDS;
     config.elections = Some(ElectionTimeouts::RELAXED);

@@ -23,7 +23,7 @@ pub(crate) async fn it_passes_batches_and_logins() -> Result<String, Skipped> {
     require(directory, "nginx -v").await?;
     let ports = [(); 4].map(|()| ReservedPort::reserve().unwrap());
     let [public, news, console, api] = ports.each_ref().map(ReservedPort::address);
-    let mut config = LocalClusterConfig { secured: true, shard_count: 1, ..LocalClusterConfig::new(baton(), 1) };
+    let mut config = LocalClusterConfig { secured: true, shard_count: 1, ..LocalClusterConfig::temporary(baton(), 1) };
     config.every_node.settings = format!("public.listen = '{public}'").parse().unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
     let admin = TestCaller::admin(&cluster, 1);

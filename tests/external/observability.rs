@@ -43,7 +43,7 @@ pub(crate) async fn prometheus_takes_metrics_rules_and_dashboard() -> Result<Str
     for arguments in [["check", "rules", "alerts.yaml"], ["test", "rules", "alerts.test.yaml"]] {
         succeeded(&promtool(&arguments, "").await);
     }
-    let mut config = LocalClusterConfig::new(baton(), 3);
+    let mut config = LocalClusterConfig::temporary(baton(), 3);
     config.shard_count = 6;
     config.elections = Some(ElectionTimeouts::RELAXED);
     config.every_node.settings = FILE_SINK.parse().unwrap();

@@ -45,7 +45,7 @@ struct Fixture {
 
 impl Fixture {
     async fn open(day: &str, documents: &str) -> Self {
-        let mut config = LocalClusterConfig::new(baton(), 1);
+        let mut config = LocalClusterConfig::temporary(baton(), 1);
         let settings = format!("clock.test_start = '{day}T00:00:00Z'\ncluster.history_days = 600");
         config.every_node.settings = settings.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();

@@ -26,7 +26,7 @@ steps: [{id: send, message: {channel: email, template: welcome, ask: {question: 
 pub(crate) async fn each_page_is_used() -> Result<String, Skipped> {
     let directory = tempfile::tempdir().unwrap();
     libraries::for_browser(directory.path()).await?;
-    let mut config = LocalClusterConfig::new(baton(), 1);
+    let mut config = LocalClusterConfig::temporary(baton(), 1);
     let settings = format!(
         "telemetry.json = true\npublic = {{listen = '127.0.0.1:0', url = 'https://news.shop.example'}}\n\
          delivery.providers.file = {{type = 'file', path = '{}/messages.jsonl'}}\ndelivery.channels.email.providers = ['file']",

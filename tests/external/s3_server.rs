@@ -13,6 +13,7 @@ use baton_local_cluster::ReservedPort;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::binary::baton;
+use tests::caller::TestCaller;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
@@ -65,6 +66,7 @@ pub(crate) async fn a_backup_in_a_bucket_comes_back_whole() -> Result<String, Sk
     let another = NodeProcess::start().await;
     let restored = server.run_json(&another, &["restore", "s3://shop/baton"], 0).await;
     assert_eq!((&restored["place"], &restored["decides"]), (&second["place"], &json!(true)));
+    TestCaller::new(another.endpoint().to_owned()).release().await;
     let duplicates = count_duplicates(&another, &customers).await;
     assert_eq!(duplicates, EVENTS, "every event is known");
 

@@ -40,7 +40,7 @@ pub(crate) async fn each_event_is_there_once() -> Result<String, Skipped> {
     install(directory.path()).await?;
     let ports = [ReservedPort::reserve().unwrap(), ReservedPort::reserve().unwrap()];
     let [balancer, page] = ports.each_ref().map(ReservedPort::address);
-    let mut config = LocalClusterConfig::new(baton(), 3);
+    let mut config = LocalClusterConfig::temporary(baton(), 3);
     config.shard_count = 3;
     config.elections = Some(ElectionTimeouts::RELAXED);
     let settings = format!("telemetry.json = true\npublic.listen = '127.0.0.1:0'\npublic.url = 'http://{balancer}'");

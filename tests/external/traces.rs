@@ -116,7 +116,7 @@ async fn start(
     let mut config = LocalClusterConfig {
         shard_count: 3,
         elections: Some(ElectionTimeouts::RELAXED),
-        ..LocalClusterConfig::new(baton(), nodes)
+        ..LocalClusterConfig::temporary(baton(), nodes)
     };
     config.every_node.environment.insert(variable.to_owned(), value.to_owned());
     let settings = format!(

@@ -104,6 +104,30 @@ impl TestCaller {
         self.run(&format!("cluster release --failed-at {} --yes", now())).await
     }
 
+    /// Restores a backup or an archive, and releases the cluster as if its predecessor had failed right after that
+    /// copy. Every waiting message is sent. Returns the output of the restore.
+    pub async fn restore(&self, arguments: &str) -> String {
+        let output = self.run(&format!("restore {arguments}")).await;
+        self.release_at_the_copy().await;
+        output
+    }
+
+    /// The release of [`Self::restore`]. It advances a test clock that has not passed the time of the copy.
+    pub async fn release_at_the_copy(&self) -> String {
+        let cluster: serde_json::Value = self.run("cluster status -o json").await.parse().unwrap();
+        let [copied_at, restored_at] = ["backup_time", "start_time"]
+            .map(|field| cluster["catch_up"][field].as_str().unwrap().parse::<jiff::Timestamp>().unwrap());
+        let failed_at = copied_at + jiff::SignedDuration::from_millis(1);
+        if restored_at < failed_at {
+            self.run(&format!("cluster advance-clock {failed_at}")).await;
+        }
+        let release = format!("cluster release --failed-at {failed_at}");
+        let preview: serde_json::Value = self.run(&format!("{release} -o json")).await.parse().unwrap();
+        let waiting = preview["duplicates_max"].as_object().unwrap().keys();
+        let continued: Vec<_> = waiting.map(|journey| format!(" --continue {journey}")).collect();
+        self.run(&format!("{release}{} --yes", continued.concat())).await
+    }
+
     /// Waits until a new cluster has settled. Its nodes are ready earlier, while the shards are still being handed to
     /// their preferred leaders and the suppression list elects one.
     pub async fn until_settled(&self) {

@@ -111,7 +111,7 @@ impl ConsoleFixture {
             late_nodes: later,
             secured: true,
             elections: Some(ElectionTimeouts::RELAXED),
-            ..LocalClusterConfig::new(baton(), nodes + later)
+            ..LocalClusterConfig::temporary(baton(), nodes + later)
         };
         config.every_node.settings = settings.parse().unwrap();
         let cluster = LocalCluster::start(config).await.unwrap();

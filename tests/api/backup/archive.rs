@@ -63,7 +63,9 @@ async fn an_encrypted_archive_brings_settings_keys_and_names_to_an_empty_node() 
     operator(&new).run(&format!("{release} --yes --force")).await;
     assert!(operator(&new).run("cluster kill-switch").await.contains("incident"));
     assert_ne!(operator(&new).until_archived().await, archive);
-    assert!(refusal(&new, &["restore", location]).await.contains(&archive));
+    let warning = format!("the archive {archive} has later data");
+    let warns = async || operator(&new).try_run("cluster health").await.ok().filter(|text| text.contains(&warning));
+    eventually("health says what the forced release has left out", warns).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,7 +92,7 @@ async fn a_damaged_file_is_named_and_later_opt_outs_are_still_restored() {
     operator(&old).until_archived().await;
     old.kill().await;
 
-    let new = NodeProcess::start().await;
+    let new = NodeProcess::start_gated(FILE_SINK).await;
     let [log, other] = files(archive.as_ref(), ".rows").last_chunk().cloned().unwrap();
     for file in [&log, &manifest] {
         let intact = fs::read(file).unwrap();
@@ -139,47 +141,38 @@ async fn a_scrub_overrides_an_unreachable_archive_and_the_gap_gets_a_base() {
     while_paused(&old, || fs::remove_file(&location).and_then(|()| fs::rename(&unmounted, &location)));
     assert_eq!(operator(&old).until_archived().await, archive);
     assert!(old.log().contains("purged before it was archived"));
-    let new = NodeProcess::start().await;
+    let new = NodeProcess::start_gated(FILE_SINK).await;
     operator(&old).run("cluster archive --new-base").await;
     eventually("the first bases expire", async || first_bases.iter().all(|base| !base.exists()).then_some(())).await;
     drop(old);
-    operator(&new).run(&format!("restore {archive}")).await;
+    operator(&new).restore(&archive).await;
     assert_eq!(visits(&new).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_restore_takes_the_successor_and_health_names_the_predecessors_until_they_are_gone() {
+async fn a_second_restore_takes_the_successor() {
     let directory = tempfile::tempdir().unwrap();
     let location = directory.path().display();
     let mut node = archiving(directory.path(), "").await;
-    let mut predecessors = Vec::new();
     for number in 1..=2 {
         visit(&node, "ada", number).await;
-        predecessors.push(operator(&node).until_archived().await);
+        operator(&node).until_archived().await;
         node.kill().await;
         node = empty(directory.path(), "").await;
         operator(&node).run(&format!("restore {location}")).await;
         operator(&node).release().await;
     }
-    predecessors.push(operator(&node).until_archived().await);
+    operator(&node).until_archived().await;
     let backups = tempfile::tempdir().unwrap();
     super::back_up(&node, backups.path(), &[]).await;
     node.kill().await;
     node = empty(directory.path(), "").await;
-    operator(&node).run(&format!("restore {}", backups.path().display())).await;
+    operator(&node).restore(backups.path().to_str().unwrap()).await;
     assert_eq!(visits(&node).await, 2);
     let current = operator(&node).until_archived().await;
     let listed = run(&node, &["backup", "list", &location.to_string()]).await.1;
     assert_eq!([0, 1, 2, 3].map(|index| &listed["archives"][index]["current"]), [true, false, false, false]);
     assert_eq!(run(&node, &["backup", "verify", &location.to_string()]).await.1["place"], current);
-
-    let health_names = async |expected: [bool; 3]| {
-        let health = operator(&node).try_run("cluster health").await.ok()?;
-        predecessors.iter().map(|archive| health.contains(archive)).eq(expected).then_some(())
-    };
-    eventually("health names all", async || health_names([true; 3]).await).await;
-    fs::remove_dir_all(&predecessors[1]).unwrap();
-    eventually("health names the others", async || health_names([true, false, true]).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -236,8 +229,8 @@ async fn an_idle_archive_writes_rarely_and_its_moment_still_advances() {
     visit(&node, "ada", 1).await;
     let archive = operator(&node).until_archived().await;
     node.kill().await;
-    let new = NodeProcess::start().await;
-    operator(&new).run(&format!("restore {archive}")).await;
+    let new = NodeProcess::start_gated(FILE_SINK).await;
+    operator(&new).restore(&archive).await;
     assert_eq!(visits(&new).await, 1);
 }
 
@@ -253,15 +246,15 @@ async fn a_copy_of_the_cluster_begins_its_own_archive() {
     node.start_again().await;
     visit(&node, "ada", 1).await;
     let archive = operator(&node).until_archived().await;
-    let copy = NodeProcess::open(copy).await;
+    let copy = NodeProcess::open_gated(copy).await;
     visit(&copy, "ben", 1).await;
     assert_ne!(operator(&copy).until_archived().await, archive);
     assert_eq!(operator(&node).until_archived().await, archive);
     assert_eq!(run(&node, &["backup", "verify", &archive]).await.0, 0);
 
     let health = async || operator(&copy).try_run("cluster health").await;
-    let names_the_archive =
-        async || health().await.ok().filter(|text| text.contains("later data that this cluster lacks"));
+    let advice = format!("run `baton restore {archive}` on a new cluster");
+    let names_the_archive = async || health().await.err().filter(|text| text.contains(&advice));
     eventually("health says what the copy lacks", names_the_archive).await;
     visit(&node, "ada", 2).await;
     let is_unhealthy = async || health().await.err().filter(|text| text.contains("stop one of the two"));
@@ -281,30 +274,29 @@ async fn the_archive_is_not_ahead_of_a_backup_of_survivors() {
 
     let new = empty(directory.path(), "").await;
     operator(&new).run(&format!("restore {survivors}")).await;
-    let health = async || operator(&new).try_run("cluster health").await.unwrap_or_else(|problems| problems);
-    let names_it = async || Some(health().await).filter(|text| text.contains("never expires"));
-    assert!(!eventually("health names the predecessor", names_it).await.contains("later data"));
+    let released = operator(&new).release().await;
+    assert!(!released.contains("has grown"), "{released}");
+    operator(&new).until_archived().await;
+    let health = eventually("it is healthy", async || operator(&new).try_run("cluster health").await.ok()).await;
+    assert!(!health.contains("later data"), "{health}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_backup_role_takes_a_backup_whose_restore_warns_without_the_kill_switch() {
+async fn the_backup_role_takes_a_backup_that_can_be_restored() {
     let directory = tempfile::tempdir().unwrap();
     let backups = directory.path().to_str().unwrap();
-    let (_cluster, admin) = crate::harness::start_secured("").await;
+    let (_cluster, admin) = crate::harness::start_secured_and_gated("").await;
     admin.apply(DOCUMENTS).await;
     let job = admin.with_key("create nightly --role backup").await;
     job.run(&format!("backup {backups}")).await;
     job.run(&format!("backup {backups} --supplement")).await;
     assert!(job.try_run("key list").await.is_err());
-    let restored = NodeProcess::start().await.command(&["restore", backups]).await;
-    assert!(
-        restored.status.success() && restored.stderr.starts_with(b"warning: the kill switch for everything"),
-        "{restored:?}"
-    );
+    let restored = NodeProcess::start_gated(FILE_SINK).await.restore(backups).await;
+    assert_eq!(restored["keys"]["nightly"], "nightly", "{restored}");
 }
 
-async fn empty(location: &Path, settings: &str) -> NodeProcess {
-    NodeProcess::start_with(&format!(
+pub(super) async fn empty(location: &Path, settings: &str) -> NodeProcess {
+    NodeProcess::start_gated(&format!(
         "{FILE_SINK}\n[archive]\nlocation = '{}'\ninterval_seconds = 1\n{settings}",
         location.display()
     ))
@@ -312,14 +304,14 @@ async fn empty(location: &Path, settings: &str) -> NodeProcess {
 }
 
 /// A node whose archive has its first base, so that all further changes are in the log.
-async fn archiving(location: &Path, settings: &str) -> NodeProcess {
+pub(super) async fn archiving(location: &Path, settings: &str) -> NodeProcess {
     let node = empty(location, settings).await;
     apply(&node, DOCUMENTS).await;
     operator(&node).until_archived().await;
     node
 }
 
-fn operator(node: &NodeProcess) -> TestCaller {
+pub(super) fn operator(node: &NodeProcess) -> TestCaller {
     TestCaller::new(format!("unix:{}", node.sink().with_file_name("data/admin.sock").display()))
 }
 
@@ -329,17 +321,18 @@ async fn visits(node: &NodeProcess) -> usize {
 
 /// Changes the location in one step, as the node sees it.
 fn while_paused(node: &NodeProcess, change: impl FnOnce() -> std::io::Result<()>) {
-    let signal = |name| {
-        let command = format!("kill -{name} {}", node.process_id());
-        assert!(std::process::Command::new("sh").args(["-c", &command]).status().unwrap().success());
-    };
-    signal("STOP");
+    signal(node, "STOP");
     change().unwrap();
-    signal("CONT");
+    signal(node, "CONT");
+}
+
+pub(super) fn signal(node: &NodeProcess, name: &str) {
+    let command = format!("kill -{name} {}", node.process_id());
+    assert!(std::process::Command::new("sh").args(["-c", &command]).status().unwrap().success());
 }
 
 /// The complete files below a directory whose names have that ending, in order.
-fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
+pub(super) fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut all: Vec<_> =
         paths.flat_map(|path| if path.is_dir() { files(&path, ending) } else { vec![path] }).collect();

@@ -1,5 +1,5 @@
-//! A cluster that is restored under the kill switch catches up: resent events and overdue timers are applied in time
-//! order, and nothing is sent until the operator finishes.
+//! A restored cluster catches up: resent events and overdue timers are applied in time order, and nothing is sent until
+//! the operator releases it.
 
 mod kill_switches;
 mod refusals;
@@ -70,10 +70,13 @@ events: [{customer: {trait: email, is: item.email}, event: Order Completed, id: 
 const BACKUP: &str = "2026-01-01T09:00:00Z";
 const RESTORE: &str = "2026-01-02T08:00:00Z";
 
+/// The old cluster has failed right after the backup, or five hours later.
+const EARLY_FAILURE: &str = "2026-01-01T09:00:01Z";
+const LATE_FAILURE: &str = "2026-01-01T14:00:00Z";
+
 #[tokio::test(flavor = "multi_thread")]
 async fn resent_events_are_applied_in_time_order_before_anything_is_sent() {
     let (_old, mut new) = restored(&["ada", "ben", "opted-out"]).await;
-    // The switch expires, and the node is killed.
     advance(&new, "2026-01-02T13:00:00Z").await;
     let mut events = vec![at("10:00", "ada", "Order Completed"), at("09:00", "ben", "Cart Updated")];
     for (customer, story) in [
@@ -101,17 +104,14 @@ async fn resent_events_are_applied_in_time_order_before_anything_is_sent() {
     assert_eq!(run(&new, &["suppression", "add", "opted-out@example.com"]).await.0, 0);
 
     let (code, health) = run(&new, &["cluster", "health"]).await;
-    assert!(
-        code == 7 && health.to_string().contains("is catching up from a backup taken at 2026-01-01T09:00:00Z"),
-        "{health}"
-    );
+    assert!(code == 7 && health.to_string().contains("is catching up after its restore"), "{health}");
     assert_eq!(
         preview(&new, &[]).await,
         json!([["cart", "remind", 1, 0], ["receipt", "tell", 2, 0], ["welcome", "greet", 1, 0]])
     );
     assert_eq!(sent(&new), [""; 0]);
 
-    finish(&new, &[]).await;
+    release(&new, EARLY_FAILURE).await;
     assert_eq!(sent(&new), ["ben: You forgot your cart", "cleo: Hello", "finn: Paid 11:00", "finn: Paid 12:00"]);
     let ids: Vec<String> = read_timeline(new.connection(), "finn").await.message_ids().map(str::to_owned).collect();
     assert_eq!(ids, ["known", "Paid 11:00", "Paid 12:00"]);
@@ -127,14 +127,14 @@ async fn the_preview_has_a_broadcast_that_was_published_meanwhile() {
     accepted(old.connection(), vec![known("ada", "09:00")]).await;
     back_up(&old, &backups(&old), &[]).await;
     let new = node(3, RESTORE).await;
-    restore_held(&old, &new).await;
+    restore(&old, &new).await;
     let steps = "[{id: tell, message: {channel: app, template: hello}}]";
     let news =
         format!("{{kind: Journey, id: news, category: service, entry: {{schedule: {{at: now}}}}, steps: {steps}}}");
     apply(&new, &news).await;
     advance(&new, "2026-01-02T09:00:00Z").await;
     assert_eq!(preview(&new, &[]).await, json!([["news", "tell", 1, 0]]));
-    finish(&new, &[]).await;
+    release(&new, EARLY_FAILURE).await;
     assert_eq!(sent(&new), ["ada: Hello"]);
 }
 
@@ -143,20 +143,19 @@ async fn messages_that_were_due_before_the_failure_can_be_dropped() {
     let (_old, new) = restored(&["ada"]).await;
     let events = vec![known("ben", "09:30"), at("10:00", "ben", "Paid"), at("13:30", "ben", "Signed Up")];
     accepted(new.connection(), events).await;
-    let failure = ["--drop-before", "2026-01-01T14:00:00Z"];
     let expected = json!([
         ["cart", "remind", 0, 1],
         ["receipt", "tell", 0, 1],
         ["welcome", "greet", 0, 1],
         ["welcome", "remind", 1, 0]
     ]);
-    assert_eq!(preview(&new, &failure).await, expected);
-    let off = |time| ["cluster", "kill-switch", "--everything", "--off", "--drop-before", time];
-    assert!(refusal(&new, &off("2099-01-01T00:00:00Z")).await.contains("is in the future"));
+    assert_eq!(preview(&new, &["--drop-before", LATE_FAILURE]).await, expected);
+    let release_at = |time| ["cluster", "release", "--failed-at", time, "--yes"];
+    assert!(refusal(&new, &release_at("2099-01-01T00:00:00Z")).await.contains("is in the future"));
 
-    finish(&new, &failure).await;
+    release(&new, LATE_FAILURE).await;
     assert_eq!(sent(&new), ["ben: You forgot your cart"]);
-    assert!(refusal(&new, &off("2026-01-01T20:00:00Z")).await.contains("during the catch-up"));
+    assert!(refusal(&new, &release_at("2026-01-01T20:00:00Z")).await.contains("not waiting for a release"));
     assert_eq!(texts(&new, "ben").await, ["You forgot your cart", "Hello", "Paid 10:00"]);
     let dropped = run(&new, &["message", "list", "--customer", "ben", "--state", "unknown"]).await.1;
     let receipt = dropped["messages"][1]["id"].as_str().unwrap();
@@ -172,7 +171,7 @@ async fn a_backup_that_is_taken_during_a_catch_up_continues_it() {
     back_up(&new, &backups, &[]).await;
     let third = node(1, RESTORE).await;
     assert_eq!(run(&third, &["restore", backups.to_str().unwrap()]).await.1["catching_up"], true);
-    finish(&third, &[]).await;
+    release(&third, EARLY_FAILURE).await;
     assert_eq!(sent(&third), ["ben: You forgot your cart"]);
 }
 
@@ -212,7 +211,7 @@ async fn a_call_is_made_after_the_catch_up_instead_of_timing_out() {
     );
     let old = with_carts(&[]).await;
     let new = NodeProcess::with_test_clock(1, RESTORE, &provider).await;
-    restore_held(&old, &new).await;
+    restore(&old, &new).await;
     let call = format!("{{id: ask, call: {{url: '{}/paid', timeout: 1m, on_timeout: done}}}}", crm.origin());
     let steps = format!("[{call}, {{id: tell, message: {{channel: app, template: hello}}}}, {{id: done, exit: done}}]");
     apply(
@@ -221,7 +220,7 @@ async fn a_call_is_made_after_the_catch_up_instead_of_timing_out() {
     )
     .await;
     accepted(new.connection(), vec![known("ben", "09:30"), at("10:00", "ben", "Asked")]).await;
-    finish(&new, &["--drop-before", "2026-01-01T14:00:00Z"]).await;
+    release(&new, LATE_FAILURE).await;
     assert_eq!(sent(&new), ["ben: Hello"]);
 }
 
@@ -234,7 +233,7 @@ async fn an_inbox_message_is_never_dropped() {
     apply(&new, &format!("{{kind: Channel, id: bell, type: inbox}}\n---\n{journey}")).await;
     accepted(new.connection(), vec![known("ben", "09:30"), at("10:00", "ben", "Paid")]).await;
     let expected = json!([["receipt", "tell", 0, 1], ["ring", "tell", 1, 0]]);
-    assert_eq!(preview(&new, &["--drop-before", "2026-01-01T14:00:00Z"]).await, expected);
+    assert_eq!(preview(&new, &["--drop-before", LATE_FAILURE]).await, expected);
 }
 
 /// More customers than a shard reads at once, of whom some are only in the backup and some only in stored events.
@@ -243,24 +242,16 @@ async fn every_customer_of_a_large_shard_catches_up() {
     let names: Vec<String> = (0..1_200).map(|number| format!("c{number}")).collect();
     let old = with_carts(&names.iter().step_by(2).map(String::as_str).collect::<Vec<_>>()).await;
     let new = node(1, RESTORE).await;
-    restore_held(&old, &new).await;
+    restore(&old, &new).await;
     let buys = |name: &String| [at("11:00", name, "Order Completed"), at("10:00", name, "Paid"), known(name, "09:00")];
     for some in names.chunks(300) {
         ingest(new.connection(), some.iter().step_by(3).flat_map(buys).collect()).await.unwrap();
     }
-    finish(&new, &["--drop-before", "2026-01-01T12:00:00Z"]).await;
+    release(&new, "2026-01-01T12:00:00Z").await;
     let reminded = names.iter().enumerate().filter(|(number, _)| number % 2 == 0 && number % 3 != 0);
     let mut expected: Vec<String> = reminded.map(|(_, name)| format!("{name}: You forgot your cart")).collect();
     expected.sort();
     assert_eq!(sent(&new), expected);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_plain_restore_acts_at_once() {
-    let old = with_carts(&["ada"]).await;
-    let new = node(2, RESTORE).await;
-    assert_eq!(run(&new, &["restore", backups(&old).to_str().unwrap()]).await.1["catching_up"], false);
-    eventually("the timer fires", async || (sent(&new) == ["ada: You forgot your cart"]).then_some(())).await;
 }
 
 /// A node of a cluster of its own, whose test clock starts at that time.
@@ -305,22 +296,21 @@ async fn with_carts(customers: &[&str]) -> NodeProcess {
     old
 }
 
-/// That node, and one that has restored its backup under the kill switch.
+/// That node, and one that has restored its backup.
 async fn restored(customers: &[&str]) -> (NodeProcess, NodeProcess) {
     let old = with_carts(customers).await;
     let new = node(3, RESTORE).await;
-    restore_held(&old, &new).await;
+    restore(&old, &new).await;
     (old, new)
 }
 
-async fn restore_held(old: &NodeProcess, new: &NodeProcess) {
-    assert_eq!(run(new, &["cluster", "kill-switch", "--everything", "--reason", "restored"]).await.0, 0);
+async fn restore(old: &NodeProcess, new: &NodeProcess) {
     assert_eq!(run(new, &["restore", backups(old).to_str().unwrap()]).await.1["catching_up"], true);
 }
 
 /// Finishes the catch-up, and waits until everything is delivered.
-async fn finish(node: &NodeProcess, options: &[&str]) {
-    assert_eq!(run(node, &[&["cluster", "kill-switch", "--everything", "--off"], options].concat()).await.0, 0);
+async fn release(node: &NodeProcess, failed_at: &str) {
+    assert_eq!(run(node, &["cluster", "release", "--failed-at", failed_at, "--yes"]).await.0, 0);
     advance(node, "2026-01-02T14:00:00Z").await;
 }
 

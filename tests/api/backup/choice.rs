@@ -18,13 +18,12 @@ async fn backups_of_the_target_neither_hide_nor_displace_the_real_one() {
     assert!(output.contains("is a backup of this cluster before its restore"), "{output}");
 
     // This restore stops after the shards.
-    let output = refusal(&target, &["restore", all, "--keys", "--except-key", "typo"]).await;
+    let output = refusal(&target, &["restore", all, "--except-key", "typo"]).await;
     assert!(output.contains("`typo`: the backup has no API key with that name"), "{output}");
     let unfinished = back_up(&target, &backups, &["--keep", "1"]).await;
     assert_eq!([&real, &empty, &unfinished].map(|backup| backup_path(backup).exists()), [true, false, true]);
 
-    let (code, restored) = run(&target, &["restore", all]).await;
-    assert_eq!((code, &restored["place"]), (0, &real["place"]));
+    assert_eq!(target.restore(all).await["place"], real["place"]);
     assert_eq!(run(&target, &["customer", "get", "ada"]).await.0, 0);
 
     let whole = back_up(&target, &backups, &["--supplement"]).await;
@@ -39,7 +38,7 @@ async fn a_restore_does_not_choose_between_clusters() {
     let (old, backups) = node().await;
     let real = back_up(&old, &backups, &[]).await;
     let all = backups.to_str().unwrap();
-    let mut config = LocalClusterConfig::new(baton(), 1);
+    let mut config = LocalClusterConfig::temporary(baton(), 1);
     config.shard_count = 1;
     let cluster = LocalCluster::start(config).await.unwrap();
     let other = TestCaller::new(cluster.node(1).socket());
@@ -50,7 +49,7 @@ async fn a_restore_does_not_choose_between_clusters() {
     let real = real["place"].as_str().unwrap();
     let output = refusal(&target, &["restore", all]).await;
     assert!(output.contains("has backups of 2 different clusters") && output.contains(real), "{output}");
-    assert_eq!(run(&target, &["restore", real]).await.0, 0);
+    target.restore(real).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,7 +59,7 @@ async fn a_predecessor_without_customers_is_not_mistaken_for_the_target() {
     back_up(&old, &backups, &[]).await;
     let all = backups.to_str().unwrap();
     assert!(refusal(&old, &["restore", all]).await.contains("is a backup of this cluster"));
-    assert_eq!(run(&NodeProcess::start().await, &["restore", all]).await.0, 0);
+    NodeProcess::start().await.restore(all).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,8 +2,6 @@
 
 use std::fs;
 
-use serde_json::json;
-
 use super::{SHARDS, back_up, backup_path, node, refusal, run};
 use crate::harness::NodeProcess;
 
@@ -65,8 +63,7 @@ async fn only_the_right_identity_restores() {
         let output = refusal(&target, words).await;
         assert!(output.contains(expected) && !output.contains(IDENTITIES[0]), "{words:?}: {output}");
     }
-    let (code, restored) = run(&target, &["restore", all, "--identity", &right, "--keys"]).await;
-    assert_eq!((code, &restored["decides"]), (0, &json!(true)));
+    assert_eq!(target.restore(&format!("{all} --identity {right}")).await["decides"], true);
     assert_eq!(run(&target, &["customer", "get", "ada"]).await, run(&node, &["customer", "get", "ada"]).await);
 
     let file = backup_path(&backup).join("documents.rows.age");

@@ -24,6 +24,15 @@ async fn statuses(fixture: &CustomerFixture, unsubscribe: &str) -> [u16; 4] {
     ]
 }
 
+/// A new cluster that is started as in production.
+async fn gated(shard_count: u32, now: &str) -> CustomerFixture {
+    let directory = NodeProcess::directory_with_test_clock(shard_count, now, &format!("public.url = '{PUBLIC_URL}'"));
+    let fixture =
+        CustomerFixture { node: NodeProcess::open_gated(directory).await, now: Cell::new(now.parse().unwrap()) };
+    fixture.operator().until_settled().await;
+    fixture
+}
+
 fn admin(fixture: &CustomerFixture) -> TestCaller {
     TestCaller::new(format!("unix:{}", fixture.file("data/admin.sock")))
 }
@@ -54,13 +63,8 @@ async fn a_plain_backup_is_restored_like_an_archive() {
     let listed = old.json(&format!("backup list {backups}")).await;
     assert_eq!([0, 1].map(|index| &listed["backups"][index]["encrypted"]), [true; 2], "the split causes a backup");
 
-    let settings = format!("public.url = '{PUBLIC_URL}'\ncluster.await_restore = true");
-    let node = NodeProcess::with_test_clock(3, FRIDAY, &settings).await;
-    let new = CustomerFixture { node, now: Cell::new(FRIDAY.parse().unwrap()) };
+    let new = gated(3, FRIDAY).await;
     assert_eq!(statuses(&new, unsubscribe).await, [503; 4]);
-    let event = result(new.node.connection(), did("ben", "Early")).await;
-    assert!(format!("{event:?}").contains("no_documents"), "{event:?}");
-    assert!(new.refusal("cluster health").await.contains("waiting for its restore"));
     let is_pending = async || new.operator().get(new.node.http(), "/metrics").await.1.contains("restore_pending 1");
     assert!(is_pending().await);
 
@@ -80,32 +84,47 @@ async fn a_plain_backup_is_restored_like_an_archive() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_cluster_with_an_archive_is_healthy_and_opens_with_its_first_publish() {
-    let directory = tempfile::tempdir().unwrap();
-    let archive = format!("archive.location = '{}'", directory.path().display());
-    let fixture = CustomerFixture::configured(1, MONDAY, &archive).await;
+async fn a_new_cluster_is_healthy_and_opens_with_its_first_publish() {
+    let fixture = gated(1, MONDAY).await;
+    let event = result(fixture.node.connection(), did("ben", "Early")).await;
+    assert!(format!("{event:?}").contains("no_documents"), "{event:?}");
     assert_eq!(statuses(&fixture, "/unsubscribe/x").await, [503; 4]);
-    assert!(fixture.run("cluster health").await.contains("warning: the cluster has an archive but no documents"));
+    assert!(fixture.run("cluster health").await.contains("warning: the cluster has no documents"));
     for page in ["/cluster", "/customers", "/messages", "/conversations"] {
         assert_eq!(fixture.operator().get(fixture.node.http(), &format!("/console{page}")).await.0, 200, "{page}");
     }
     fixture.operator().apply(DOCUMENTS).await;
     assert_eq!(statuses(&fixture, "/unsubscribe/x").await, [404, 404, 200, 401]);
     assert!(!fixture.run("cluster health").await.contains("restore"));
+    fixture.ingest([did("ben", "Early")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_other_empty_cluster_serves_until_a_restore_begins() {
+async fn a_cluster_with_customers_but_no_documents_keeps_taking_events() {
+    let mut fixture = CustomerFixture::configured(2, MONDAY, "").await;
+    fixture.ingest([did("ada", "First")]).await;
+    fixture.node.is_temporary = false;
+    fixture.node.stop().await;
+    fixture.node.start_again().await;
+    fixture.ingest([did("ada", "Second"), did("ben", "First")]).await;
+    assert!(!fixture.run("cluster health").await.contains("no documents"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_temporary_cluster_serves_until_a_restore_begins() {
     let (old, backups) = super::node().await;
     super::back_up(&old, &backups, &[]).await;
     let new = CustomerFixture::configured(1, MONDAY, "").await;
     assert!(!new.exists("ada").await);
     let restore = format!("restore {}", backups.display());
     // This stops after the shards.
-    new.refusal(&format!("{restore} --keys --except-key typo")).await;
+    new.refusal(&format!("{restore} --except-key typo")).await;
     assert_eq!(statuses(&new, "/unsubscribe/x").await, [503; 4]);
     assert!(new.refusal("cluster health").await.contains("waiting for its restore"));
-    new.run(&restore).await;
+    std::fs::write(new.file("shop.yaml"), DOCUMENTS).unwrap();
+    let refusal = new.refusal(&format!("apply -f {}", new.file("shop.yaml"))).await;
+    assert!(refusal.contains("RESTORE_UNFINISHED"), "{refusal}");
+    new.node.restore(backups.to_str().unwrap()).await;
     assert!(new.exists("ada").await);
 }
 
@@ -113,11 +132,11 @@ async fn any_other_empty_cluster_serves_until_a_restore_begins() {
 async fn a_restore_keeps_any_number_of_opt_outs_that_were_imported_first() {
     let (old, backups) = super::node().await;
     super::back_up(&old, &backups, &[]).await;
-    let new = CustomerFixture::configured(1, MONDAY, "").await;
+    let new = gated(1, MONDAY).await;
     let addresses: Vec<_> = (0..10_050).map(|number| format!("r{number}@example.com")).collect();
     std::fs::write(new.file("bounces.csv"), format!("email\n{}", addresses.join("\n"))).unwrap();
     new.run(&format!("suppression import {} --cause bounce", new.file("bounces.csv"))).await;
-    new.run(&format!("restore {}", backups.display())).await;
+    new.node.restore(backups.to_str().unwrap()).await;
 
     new.run(&format!("suppression export {}", new.file("list.csv"))).await;
     let exported = std::fs::read_to_string(new.file("list.csv")).unwrap();

@@ -1,16 +1,17 @@
-//! Keys are restored on request, beside the keys that the new cluster already has.
+//! Keys are restored beside the keys that the new cluster already has.
 
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::curl::public_address;
+use tests::waiting::now;
 
-use crate::harness::start_secured;
+use crate::harness::start_secured_and_gated;
 
 const SETTINGS: &str = "telemetry.json = true\npublic.listen = '127.0.0.1:0'";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn services_and_apps_keep_their_keys() {
-    let (old, old_admin) = start_secured(SETTINGS).await;
+    let (old, old_admin) = start_secured_and_gated(SETTINGS).await;
     old_admin.apply("{kind: Channel, id: bell, type: inbox}").await;
     let shop = old_admin.with_key("create shop --role ingest,read").await;
     let leaked = old_admin.with_key("create leaked --role admin").await;
@@ -22,13 +23,13 @@ async fn services_and_apps_keep_their_keys() {
     old_admin.run(&format!("backup {with}")).await;
     old_admin.run(&format!("backup {without} --without-keys")).await;
 
-    let (new, admin) = start_secured(SETTINGS).await;
+    let (new, admin) = start_secured_and_gated(SETTINGS).await;
     let moved = |caller: &TestCaller| TestCaller { key: caller.key.clone(), ..admin.clone() };
     let works = async |caller: &TestCaller| moved(caller).try_run("cluster status").await.is_ok();
-    let output = admin.try_run(&format!("restore {without} --keys")).await.unwrap_err();
+    let output = admin.try_run(&format!("restore {without} --only-keys")).await.unwrap_err();
     assert!(output.contains("the backup has no API keys"), "{output}");
-    let output = admin.run(&format!("restore {with}")).await;
-    assert!(output.contains("--only-keys") && !works(&shop).await, "{output}");
+    let output = admin.restore(&without).await;
+    assert!(output.contains("no API keys to restore") && !works(&shop).await, "{output}");
 
     for _ in 0..2 {
         let restored: Value =
@@ -59,7 +60,7 @@ async fn services_and_apps_keep_their_keys() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest_intact_one() {
-    let (old, old_admin) = start_secured(SETTINGS).await;
+    let (old, old_admin) = start_secured_and_gated(SETTINGS).await;
     old_admin.apply("{kind: Channel, id: bell, type: inbox}").await;
     old_admin.with_key("create leaked --role admin").await;
     let backup = format!("backup {} -o json", old.directory().join("backups").display());
@@ -70,43 +71,47 @@ async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_the_newest_intact_one
     let newest: Value = old_admin.run(&backup).await.parse().unwrap();
     std::fs::write(format!("{}/documents.rows", newest["place"].as_str().unwrap()), "damaged").unwrap();
 
-    let (_new, admin) = start_secured(SETTINGS).await;
-    let restore = format!("restore {} --keys -o json", older["place"].as_str().unwrap());
-    let restored: Value = admin.run(&restore).await.parse().unwrap();
+    let (_new, admin) = start_secured_and_gated(SETTINGS).await;
+    let restore = format!("restore {} -o json", older["place"].as_str().unwrap());
+    let refusal = admin.try_run(&restore).await.unwrap_err();
+    assert!(refusal.contains(newest["place"].as_str().unwrap()), "{refusal}");
+    let restored: Value = admin.run(&format!("{restore} --skip-unreadable-erasures")).await.parse().unwrap();
     assert_eq!(restored["keys"], json!({"admin": "admin-restored", "first-admin": "first-admin-restored"}));
-    assert!(restored.to_string().contains("skipped the opt-outs and the revoked keys of a newer backup"), "{restored}");
+    assert!(restored.to_string().contains("skipped opt-outs and erasures"), "{restored}");
+    let preview = admin.run(&format!("cluster release --failed-at {}", now())).await;
+    let keys = "These API keys work: admin, admin-restored, first-admin, first-admin-restored.";
+    assert!(preview.contains(keys), "{preview}");
+    admin.release().await;
     assert!(admin.run("suppression list").await.contains("ada@example.org"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_a_named_successor() {
+async fn an_older_backup_gets_the_opt_outs_and_the_keys_of_a_successor_but_not_of_a_stranger() {
     let directory = tempfile::tempdir().unwrap();
     let backup = async |admin: &TestCaller| {
         let taken: Value = admin.run(&format!("backup {} -o json", directory.path().display())).await.parse().unwrap();
         taken["place"].as_str().unwrap().to_owned()
     };
-    let (_first, admin) = start_secured(SETTINGS).await;
+    let (_first, admin) = start_secured_and_gated(SETTINGS).await;
     admin.apply("{kind: Channel, id: bell, type: inbox}").await;
     admin.with_key("create leaked --role admin").await;
     let older = backup(&admin).await;
 
-    let (_second, admin) = start_secured(SETTINGS).await;
-    admin.run(&format!("restore {older} --keys")).await;
+    let (_second, admin) = start_secured_and_gated(SETTINGS).await;
+    admin.restore(&older).await;
     admin.run("key revoke leaked").await;
     admin.run("suppression add ada@example.org").await;
-    let newer = backup(&admin).await;
+    backup(&admin).await;
 
-    let (_third, admin) = start_secured(SETTINGS).await;
-    assert!(admin.run(&format!("restore {older}")).await.contains(&format!("restore again with --erasures {newer}")));
-
-    let (_unrelated, admin) = start_secured(SETTINGS).await;
+    let (_unrelated, admin) = start_secured_and_gated(SETTINGS).await;
     admin.apply("{kind: Channel, id: bell, type: inbox}").await;
     admin.with_key("create stranger --role admin").await;
     let unrelated = backup(&admin).await;
 
-    let (_fourth, admin) = start_secured(SETTINGS).await;
-    let restore = format!("restore {older} --erasures {newer} --erasures {unrelated} --keys -o json");
-    let restored: Value = admin.run(&restore).await.parse().unwrap();
+    let (_third, admin) = start_secured_and_gated(SETTINGS).await;
+    let refusal = admin.try_run(&format!("restore {older} --erasures {unrelated}")).await.unwrap_err();
+    assert!(refusal.contains("is of an unrelated cluster"), "{refusal}");
+    let restored: Value = admin.restore(&format!("{older} -o json")).await.parse().unwrap();
     let has_key = |name: &str| restored["keys"].get(name).is_some();
     assert_eq!(["admin", "leaked", "stranger"].map(has_key), [true, false, false], "{restored}");
     assert!(admin.run("suppression list").await.contains("ada@example.org"));

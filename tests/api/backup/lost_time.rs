@@ -95,7 +95,7 @@ async fn with_documents() -> CustomerFixture {
 async fn restored(old: &CustomerFixture, clock: &str) -> CustomerFixture {
     let backups = old.file("backups");
     old.run(&format!("backup {backups}")).await;
-    let node = NodeProcess::with_test_clock(2, &time(clock), "cluster.await_restore = true").await;
+    let node = NodeProcess::open_gated(NodeProcess::directory_with_test_clock(2, &time(clock), "")).await;
     let new = CustomerFixture { node, now: Cell::new(time(clock).parse().unwrap()) };
     new.run(&format!("restore {backups}")).await;
     new

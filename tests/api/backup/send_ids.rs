@@ -1,5 +1,6 @@
 //! Send ids survive restores, and so does what each message said.
 
+use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
 use super::catch_up::{advance, backups, deliveries, node, texts};
@@ -27,17 +28,26 @@ const START: &str = "2026-01-01T09:00:00Z";
 async fn a_repeated_message_has_the_same_id_after_each_restore() {
     let mut old = node(1, START).await;
     order(&old).await;
-    for customer in ["ben", "cleo"] {
+    for (customer, hour) in [("ben", 12), ("cleo", 13)] {
         back_up(&old, &backups(&old), &[]).await;
-        let new = restore(&old, node(1, START).await).await;
+        let time = |minute: &str| format!("2026-01-01T{hour}:{minute}:00Z");
+        advance(&old, &time("00")).await;
+        let new = node(1, &time("30")).await;
+        assert_eq!(run(&new, &["restore", backups(&old).to_str().unwrap()]).await.0, 0);
+        let event = pb::Event { timestamp: time("00"), ..track(customer, "o", "Ordered", &json!({"total": 1})) };
+        for node in [&old, &new] {
+            accepted(node.connection(), vec![event.clone()]).await;
+        }
+        let release = ["cluster", "release", "--failed-at", &time("10"), "--continue", "order", "--yes"];
+        assert_eq!(run(&new, &release).await.0, 0);
         let mut ids = Vec::new();
         for node in [&old, &new] {
-            accepted(node.connection(), vec![track(customer, "o", "Ordered", &json!({"total": 1}))]).await;
             let last = async || deliveries(node).pop().filter(|sent| sent["customer_id"] == customer);
             ids.push(eventually("it is sent", last).await["send_id"].clone());
         }
         assert_eq!(ids[0], ids[1], "{customer}");
         shows_and_resends(&new).await;
+        advance(&new, &time("30")).await;
         old = new;
     }
 }
@@ -50,12 +60,6 @@ async fn order(node: &NodeProcess) {
     }
 }
 
-async fn restore(old: &NodeProcess, new: NodeProcess) -> NodeProcess {
-    advance(&new, "2026-01-01T12:00:00Z").await;
-    assert_eq!(run(&new, &["restore", backups(old).to_str().unwrap()]).await.0, 0);
-    new
-}
-
 /// The bill has the total that the wait captured, not that of the entry.
 async fn shows_and_resends(node: &NodeProcess) {
     assert!(texts(node, "ada").await.ends_with(&["Due: 60".to_owned(), "Due: 100".to_owned()]));
@@ -65,5 +69,4 @@ async fn shows_and_resends(node: &NodeProcess) {
     let is_hers = |sent: &Value| sent["customer_id"] == "ada";
     let new_delivery = eventually("it is sent again", async || deliveries(node).into_iter().find(is_hers)).await;
     assert_eq!(new_delivery["message"]["body"], "Due: 60");
-    advance(node, "2026-01-01T12:00:00Z").await;
 }

@@ -46,10 +46,10 @@ async fn a_backup_goes_into_any_number_of_shards() {
 
     for shard_count in [1, 2, 7] {
         let new = node(shard_count).await;
-        advance(&new, "2024-01-01T10:00:00Z").await;
+        advance(&new, "2024-01-01T10:00:01Z").await;
         // This one stops after the shards, so every piece is restored twice.
-        refusal(&new, &["restore", all, "--keys", "--except-key", "typo"]).await;
-        assert_eq!(run(&new, &["restore", all]).await.1["decides"], true);
+        refusal(&new, &["restore", all, "--except-key", "typo"]).await;
+        assert_eq!(new.restore(all).await["decides"], true);
         assert_eq!(summary(&new).await, before, "{shard_count} shards");
         let repeated = ingest(new.connection(), (0..CUSTOMERS).map(signed_up).collect()).await.unwrap();
         assert!(repeated.iter().all(|answer| matches!(answer, EventResult::Duplicate(_))), "{repeated:?}");

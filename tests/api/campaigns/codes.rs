@@ -113,7 +113,7 @@ async fn a_restore_retires_the_available_codes_and_a_deletion_frees_only_those()
     assert_eq!(shop.sent_by("02T11:00").await, ["ada A1", "bob B2"]);
 
     let restored = CampaignFixture::empty().await;
-    restored.caller.run(&format!("restore {}", backup.display())).await;
+    restored.caller.restore(backup.to_str().unwrap()).await;
     assert_shows(&restored.words("code list").await, &["spring 0 1 2 note"]);
     assert_shows(&restored.upload("spring", "A1 B2 C3 D4").await, &["added 1 code, and skipped 3"]);
     restored.sent_by("02T12:00").await;

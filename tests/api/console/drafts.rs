@@ -24,7 +24,7 @@ async fn save(caller: &TestCaller, revision: &Value, text: &str) -> CurlResponse
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_two_concurrent_saves_wins_and_survives_a_crash() {
-    let mut cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 3)).await.unwrap();
+    let mut cluster = LocalCluster::start(LocalClusterConfig::temporary(baton(), 3)).await.unwrap();
     let [first, second, third] = [1, 2, 3].map(|node| TestCaller::new(cluster.node(node).endpoint()));
     first.until_settled().await;
     let revision = &save(&first, &json!(0), "not: [valid").await.json()["revision"];
@@ -63,7 +63,7 @@ async fn drafts_are_bounded_and_backed_up() {
     assert!(create("a", 1).await.body.contains("200 drafts exist"));
     caller.apply("{kind: Channel, id: app, type: webhook}").await;
     caller.run(&format!("backup {}", backups.path().display())).await;
-    restored.run(&format!("restore {}", backups.path().display())).await;
+    restored.restore(backups.path().to_str().unwrap()).await;
     assert_eq!(call(&restored, "List", json!({})).await.json()["drafts"].as_array().unwrap().len(), 200);
 }
 

@@ -23,9 +23,9 @@ async fn with_mondays_backup(customers: &[&str]) -> (CustomerFixture, String) {
     (old, monday)
 }
 
-/// Runs `baton restore`, and lets the overdue timers fire.
+/// Restores and releases the cluster, and lets the overdue timers fire.
 async fn restore(new: &CustomerFixture, arguments: &str) -> Value {
-    let restored = new.json(&format!("restore {arguments}")).await;
+    let restored = new.node.restore(arguments).await;
     new.settle().await;
     restored
 }
@@ -135,7 +135,7 @@ async fn unreadable_erasures_stop_a_restore_until_the_operator_skips_them() {
     );
     assert!(!new.exists("gwen").await, "nothing was restored");
 
-    let restored = new.run(&format!("restore {monday} --skip-unreadable-erasures")).await;
-    assert!(restored.contains("skipped the erasures of a backup"), "{restored}");
+    let restored = new.operator().restore(&format!("{monday} --skip-unreadable-erasures")).await;
+    assert!(restored.contains("skipped opt-outs and erasures"), "{restored}");
     assert!(new.exists("finn").await);
 }

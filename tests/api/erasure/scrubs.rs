@@ -121,14 +121,14 @@ async fn a_restored_cluster_keeps_the_receipts_and_scrubs_the_erasures_that_it_r
     fixture.run("cluster scrub --wait").await;
     let receipt = fixture.json("erasure show gwen").await["removal_time"].clone();
     let backups = fixture.file("backups");
+    fixture.run("cluster settings --erase-days 2").await;
     fixture.run(&format!("backup {backups}")).await;
     fixture.erase(FINN).await;
     fixture.erase("unknown").await;
     fixture.run(&format!("erasure export {}", fixture.file("erasures.jsonl"))).await;
 
     let new = CustomerFixture::empty(3, TUESDAY).await;
-    new.run("cluster settings --erase-days 2").await;
-    new.run(&format!("restore {backups} --erasures {}", fixture.file("erasures.jsonl"))).await;
+    new.node.restore(&format!("{backups} --erasures {}", fixture.file("erasures.jsonl"))).await;
     assert!(!files_with(&new.data(), &MARKERS).is_empty());
     assert_eq!((receipt.is_string(), &new.json("erasure show gwen").await["removal_time"]), (true, &receipt));
     new.advance("2026-03-03T10:00:00Z").await;

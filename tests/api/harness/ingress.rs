@@ -21,7 +21,7 @@ pub(crate) struct IngressFixture {
 
 impl IngressFixture {
     pub(crate) async fn start(nodes: usize, settings: &str) -> Self {
-        let mut config = LocalClusterConfig::new(baton(), nodes);
+        let mut config = LocalClusterConfig::temporary(baton(), nodes);
         let settings = format!("telemetry.json = true\npublic.listen = '127.0.0.1:0'\n{settings}");
         config.shard_count = 2;
         config.every_node.settings = settings.parse().unwrap();

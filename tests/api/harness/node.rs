@@ -13,6 +13,7 @@ use tokio::process::{Child, Command};
 
 use super::{eventually, get};
 use tests::binary::baton;
+use tests::caller::TestCaller;
 
 /// What every node of these tests is configured with: few shards and short elections, so that starting takes little,
 /// and checkpoints often enough to happen during a test.
@@ -51,6 +52,8 @@ const LOG: &str = "node.log";
 pub(crate) struct NodeProcess {
     directory: TempDir,
     launcher: Vec<String>,
+    /// Whether its next start has `--temporary`, so that it takes events without documents. A *gated* node does not.
+    pub(crate) is_temporary: bool,
     process: Process,
 }
 
@@ -72,9 +75,21 @@ impl NodeProcess {
         Self::start_in(Self::directory(), Vec::new(), sections).await
     }
 
+    /// The same for a node that waits for documents or a restore, as in production.
+    pub(crate) async fn start_gated(sections: &str) -> Self {
+        let directory = Self::directory();
+        std::fs::write(directory.path().join("node.toml"), format!("{CONFIG}{sections}")).unwrap();
+        Self::open_gated(directory).await
+    }
+
     /// Starts a node of a cluster of its own, with the file sink, a public listener and a test clock that starts at
     /// `now`. `settings` are further lines of its configuration.
     pub(crate) async fn with_test_clock(shard_count: u32, now: &str, settings: &str) -> Self {
+        Self::open(Self::directory_with_test_clock(shard_count, now, settings)).await
+    }
+
+    /// Creates a directory with the configuration of [`Self::with_test_clock`].
+    pub(crate) fn directory_with_test_clock(shard_count: u32, now: &str, settings: &str) -> TempDir {
         let directory = Self::directory();
         let config = format!(
             "node = {{grpc = '127.0.0.1:0', peer = '127.0.0.1:0', http = '127.0.0.1:0'}}\n\
@@ -82,7 +97,7 @@ impl NodeProcess {
              cluster.shard_count = {shard_count}\nclock.test_start = '{now}'\n{settings}\n{FILE_SINK}"
         );
         std::fs::write(directory.path().join("node.toml"), config).unwrap();
-        Self::open(directory).await
+        directory
     }
 
     /// Creates a temporary directory for a node.
@@ -94,8 +109,8 @@ impl NodeProcess {
     /// process, or empty for none.
     pub(crate) async fn start_in(directory: TempDir, launcher: Vec<String>, sections: &str) -> Self {
         std::fs::write(directory.path().join("node.toml"), format!("{CONFIG}{sections}")).unwrap();
-        let process = Process::start(directory.path(), &launcher).await;
-        Self { directory, launcher, process }
+        let process = Process::start(directory.path(), &launcher, true).await;
+        Self { directory, launcher, is_temporary: true, process }
     }
 
     /// Starts a new node, and kills it once its data directory has `files` files and directories. Returns `false` if it
@@ -103,7 +118,7 @@ impl NodeProcess {
     pub(crate) async fn start_and_kill(directory: &TempDir, files: usize) -> bool {
         std::fs::write(directory.path().join("node.toml"), format!("{CONFIG}{FILE_SINK}")).unwrap();
         let data = directory.path().join("data");
-        let (mut child, log) = launch(directory.path(), &[]);
+        let (mut child, log) = launch(directory.path(), &[], true);
         let killed = loop {
             if count_files(&data) >= files {
                 break true;
@@ -118,8 +133,14 @@ impl NodeProcess {
 
     /// Starts a node in a directory that has a `node.toml`, and possibly data.
     pub(crate) async fn open(directory: TempDir) -> Self {
-        let process = Process::start(directory.path(), &[]).await;
-        Self { directory, launcher: Vec::new(), process }
+        let process = Process::start(directory.path(), &[], true).await;
+        Self { directory, launcher: Vec::new(), is_temporary: true, process }
+    }
+
+    /// The same without `--temporary`.
+    pub(crate) async fn open_gated(directory: TempDir) -> Self {
+        let process = Process::start(directory.path(), &[], false).await;
+        Self { directory, launcher: Vec::new(), is_temporary: false, process }
     }
 
     /// A connection; clones share it.
@@ -135,6 +156,11 @@ impl NodeProcess {
     /// Where gRPC is served.
     pub(crate) fn endpoint(&self) -> &str {
         &self.process.endpoint
+    }
+
+    /// Restores a backup or an archive, and releases the cluster. Returns the JSON output of the restore.
+    pub(crate) async fn restore(&self, arguments: &str) -> Value {
+        TestCaller::new(self.endpoint().to_owned()).restore(&format!("{arguments} -o json")).await.parse().unwrap()
     }
 
     /// Where health and metrics are served.
@@ -178,7 +204,7 @@ impl NodeProcess {
 
     /// Restarts the node on its existing data.
     pub(crate) async fn start_again(&mut self) {
-        self.process = Process::start(self.directory.path(), &self.launcher).await;
+        self.process = Process::start(self.directory.path(), &self.launcher, self.is_temporary).await;
     }
 
     /// Runs a CLI command against the node.
@@ -205,9 +231,9 @@ impl Drop for NodeProcess {
 
 impl Process {
     /// Starts the binary and waits until it is ready.
-    async fn start(directory: &Path, launcher: &[String]) -> Self {
+    async fn start(directory: &Path, launcher: &[String], is_temporary: bool) -> Self {
         let written = std::fs::read(directory.join(LOG)).map_or(0, |log| log.len());
-        let (mut child, log_path) = launch(directory, launcher);
+        let (mut child, log_path) = launch(directory, launcher, is_temporary);
         let (grpc, http) = eventually("the node is listening", async || {
             let log = std::fs::read(&log_path).unwrap();
             let served = String::from_utf8_lossy(&log[written..]).lines().find_map(addresses);
@@ -226,12 +252,13 @@ impl Process {
 }
 
 /// Starts the binary, appending to the existing log.
-fn launch(directory: &Path, launcher: &[String]) -> (Child, PathBuf) {
+fn launch(directory: &Path, launcher: &[String], is_temporary: bool) -> (Child, PathBuf) {
     let log_path = directory.join(LOG);
     let log = OpenOptions::new().create(true).append(true).open(&log_path).unwrap();
     let args = launcher.iter().map(OsStr::new).chain([baton().as_os_str()]).collect::<Vec<_>>();
     let mut command = Command::new(args[0]);
     command.args(&args[1..]).args(["serve", "--init", "--config", "node.toml"]).current_dir(directory);
+    command.args(is_temporary.then_some("--temporary"));
     command.env("BATON__NODE__INSECURE_PLAINTEXT", "true");
     // Marketing email needs a public URL. An empty section `[public]` starts a node without one.
     let config = std::fs::read_to_string(directory.join("node.toml")).unwrap_or_default();

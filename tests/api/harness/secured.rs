@@ -14,17 +14,21 @@ use super::{baton, eventually, identify};
 
 /// Starts a secured node with these settings, and returns a caller with its admin key.
 pub(crate) async fn start_secured(settings: &str) -> (LocalCluster, TestCaller) {
-    start(settings, false).await
+    start(LocalClusterConfig::temporary(baton(), 1), settings).await
+}
+
+/// Like [`start_secured`], for a node that waits for documents or a restore, as in production.
+pub(crate) async fn start_secured_and_gated(settings: &str) -> (LocalCluster, TestCaller) {
+    start(LocalClusterConfig::new(baton(), 1), settings).await
 }
 
 /// Like [`start_secured`], for a node with a `tls` section.
 pub(crate) async fn start_with_certificate_files(settings: &str) -> (LocalCluster, TestCaller) {
-    start(settings, true).await
+    start(LocalClusterConfig { certificate_files: true, ..LocalClusterConfig::temporary(baton(), 1) }, settings).await
 }
 
-async fn start(settings: &str, certificate_files: bool) -> (LocalCluster, TestCaller) {
-    let mut config = LocalClusterConfig::new(baton(), 1);
-    config.certificate_files = certificate_files;
+async fn start(mut config: LocalClusterConfig, settings: &str) -> (LocalCluster, TestCaller) {
+    let certificate_files = config.certificate_files;
     config.shard_count = 1;
     config.secured = true;
     config.every_node.settings = settings.parse().unwrap();

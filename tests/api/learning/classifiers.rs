@@ -79,7 +79,7 @@ async fn examples_improve_on_word_lists_and_earlier_decisions_stay() {
     let backups = tempfile::tempdir().unwrap();
     shop.caller.run(&format!("backup {}", backups.path().display())).await;
     let successor = StatsFixture::empty(1).await;
-    successor.caller.run(&format!("restore {}", backups.path().display())).await;
+    successor.caller.restore(backups.path().to_str().unwrap()).await;
     let labels = async || successor.caller.try_run("model classify tone chase").await.ok();
     assert_eq!(
         eventually("the classifier is restored", labels).await,

@@ -44,7 +44,7 @@ async fn a_backup_that_has_one_side_from_before_a_merge_restores_one_person() {
         splice(&before, &backup, shard_of(stale));
         for shard_count in [4, 3] {
             let new = CustomerFixture::configured(shard_count, FRIDAY, "").await;
-            new.run(&format!("restore {}", backup.display())).await;
+            new.operator().restore(backup.to_str().unwrap()).await;
             new.settle().await;
             assert_eq!(new.sent(), [format!("{user}: Reminder")], "{stale} is stale, {shard_count} shards");
             assert_eq!(get(&new, VISITOR).await["customer_id"], user);

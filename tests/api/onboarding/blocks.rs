@@ -153,7 +153,7 @@ async fn an_image_is_checked_by_content_and_survives_a_restore() {
     assert_eq!(shop.visit(&url, &[]).await.status, 404);
 
     let restored = OnboardingFixture::empty().await;
-    restored.caller.run(&format!("restore {}", backups.path().display())).await;
+    restored.caller.restore(backups.path().to_str().unwrap()).await;
     let image = restored.visit(&url, &[]).await;
     assert!(image.header("content-type") == Some("image/gif") && image.body == largest);
 }

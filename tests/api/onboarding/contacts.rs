@@ -145,7 +145,7 @@ async fn an_import_reverses_no_opt_out_and_replaces_no_address() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_node_imports_into_all_shards_and_follows_aliases() {
-    let cluster = LocalCluster::start(LocalClusterConfig::new(baton(), 3)).await.unwrap();
+    let cluster = LocalCluster::start(LocalClusterConfig::temporary(baton(), 3)).await.unwrap();
     let caller = TestCaller::new(cluster.node(2).endpoint());
     caller.apply(LIST).await;
     for id in ["c0", "primary"] {

@@ -101,7 +101,7 @@ async fn uploads_merge_or_replace_say_what_is_wrong_and_are_in_a_backup() {
         .await
         .unwrap();
     let operator = TestCaller::new(restored.node(1).endpoint());
-    operator.run(&format!("restore {}/all", directory.path().display())).await;
+    operator.restore(&format!("{}/all", directory.path().display())).await;
     assert_eq!(items(&operator).await, json!({"9": {"tags": ["green"]}}));
 }
 

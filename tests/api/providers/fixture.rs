@@ -40,7 +40,7 @@ impl ProviderFixture {
     /// The same without documents.
     pub(super) async fn empty(nodes: usize, accounts: &[FakeAccount], settings: &str) -> Self {
         let tables: String = accounts.iter().map(FakeAccount::settings).collect();
-        let mut config = LocalClusterConfig::new(baton(), nodes);
+        let mut config = LocalClusterConfig::temporary(baton(), nodes);
         let head = format!(
             "telemetry.json = true\npublic = {{listen = '127.0.0.1:0', url = '{PUBLIC_URL}'}}\n[delivery]\nretry_wait_ms = 20\nattempts_max = 2"
         );

@@ -97,7 +97,7 @@ async fn an_older_start_undoes_no_stop_and_a_backup_has_it() {
     config.shard_count = 3;
     let restored = baton_local_cluster::LocalCluster::start(config).await.unwrap();
     let operator = tests::caller::TestCaller::new(restored.node(1).endpoint());
-    operator.run(&format!("restore {}/all", directory.path().display())).await;
+    operator.restore(&format!("{}/all", directory.path().display())).await;
     assert!(operator.run("message opt-out +4915100000001").await.starts_with("opted out since"));
 
     let handshake = |token| ProviderWebhook {

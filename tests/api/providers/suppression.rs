@@ -83,7 +83,7 @@ async fn a_complaint_about_a_message_that_the_backup_lacks_suppresses_its_addres
     old.send("ada", "postmark").await;
 
     let new = ProviderFixture::empty(1, &accounts, "").await;
-    new.operator.run(&format!("restore {}", backups.display())).await;
+    new.operator.restore(backups.to_str().unwrap()).await;
     let metadata = &body(&postmark.take_requests()[0])["Metadata"];
     for (email, metadata) in [("ada@example.org", metadata), ("eve@example.org", &json!({"baton": "forged"}))] {
         let complaint = json!({"RecordType": "SpamComplaint", "Email": email, "Metadata": metadata});
@@ -173,7 +173,7 @@ async fn a_restore_lists_no_opt_out_again_that_was_lifted() {
 
     let restored = LocalCluster::start(LocalClusterConfig::new(crate::harness::baton(), 1)).await.unwrap();
     let operator = tests::caller::TestCaller::new(restored.node(1).endpoint());
-    operator.run(&format!("restore {}", backups.path().display())).await;
+    operator.restore(backups.path().to_str().unwrap()).await;
     eventually("the restored list is complete", async || is_copied(&restored)).await;
     assert_eq!(entries(&operator).await, ["ada@example.org unsubscribe topic:offers"]);
 }

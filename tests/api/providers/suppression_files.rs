@@ -74,7 +74,7 @@ async fn a_list_of_many_pages_survives_a_crash_and_a_restore() {
     let restored = baton_local_cluster::LocalCluster::start(config).await.unwrap();
     let operator = tests::caller::TestCaller::new(restored.node(1).endpoint());
     operator.run("suppression add early@example.org").await;
-    operator.run(&format!("restore {}", file("backup"))).await;
+    operator.restore(&file("backup")).await;
     let output = operator.run(&format!("suppression export {}", file("all.csv"))).await;
     assert!(output.starts_with(&format!("{} entries written to ", ENTRIES + 1)), "{output}");
     for address in ["early@example.org", "reader7@example.org"] {

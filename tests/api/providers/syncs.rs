@@ -235,12 +235,11 @@ async fn a_restored_cluster_removes_an_erased_member_and_scrubs_the_address() {
     drop(old);
 
     let new = erasure::CustomerFixture::configured(3, MONDAY, &settings(&meta)).await;
-    new.run("cluster kill-switch --everything --reason restored").await;
     new.run(&format!("restore {directory}/backups")).await;
     new.erase(ERASED).await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert_eq!(meta.members().len(), 2, "a rehearsed restore must not change the list");
-    new.run("cluster kill-switch --everything --off").await;
+    assert_eq!(meta.members().len(), 2, "the list must not change before the release");
+    new.operator().release_at_the_copy().await;
     expect_members(&meta, "ada").await;
     let is_scrubbed = async || {
         new.run("cluster scrub --wait").await;

@@ -50,7 +50,7 @@ async fn after_the_restore_of_the_current_format_no_customer_owns_the_opt_out_of
     shop.ingest([traits("ben", &json!({"email": "ben@example.org"}))]).await;
     shop.operator.run(&format!("backup {}", directory.path().display())).await;
     shop.replace(1).await;
-    shop.operator.run(&format!("restore {}", directory.path().display())).await;
+    shop.operator.restore(directory.path().to_str().unwrap()).await;
     eventually("the job has run", async || shop.operator.last_run("earlier-opt-outs").await).await;
     assert_eq!(shop.ingest([consent("ada", "granted")]).await, ["opt_out_kept"]);
 }
@@ -62,6 +62,6 @@ async fn after_the_restore_of_an_older_format_marketing_waits_for_the_list_and_a
     shop.operator.run(&format!("backup {}", directory.path().display())).await;
     shop.allow_newest_format();
     shop.replace(2).await;
-    shop.operator.run(&format!("restore {}", directory.path().display())).await;
+    shop.operator.restore(directory.path().to_str().unwrap()).await;
     check(&shop).await;
 }

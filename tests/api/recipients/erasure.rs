@@ -6,11 +6,12 @@ use std::time::Duration;
 use baton_ports::record_store::{KeyRange, RecordStore};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::engine::fjall::FjallStore;
+use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::caller::TestCaller;
 use tests::forensics::files_with;
 
-use super::fixture::{RecipientFixture, consent, event, subscription, traits};
+use super::fixture::{RecipientFixture, consent, event, subscription, traits, with_traits};
 use super::subscribers::FORM;
 
 const COPIES: &str = "---
@@ -224,4 +225,47 @@ async fn an_import_with_new_ids_takes_an_erased_person_only_after_they_have_retu
         let result = shop.call("Contact/Import", &request).await["results"][0].take();
         assert_eq!(result["change"], "CONTACT_CHANGE_UPDATED", "{result}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_reaches_the_address_of_an_erased_message_even_if_its_id_was_merged() {
+    let shop = RecipientFixture::start("").await;
+    for id in ["ada", "ada-app"] {
+        shop.join(id).await;
+    }
+    let offer = shop.trigger("ada-app", "offer-email").await.remove(0);
+    shop.operator.run("customer merge ada-app ada --reason twice").await;
+    shop.until_merged("ada-app", "ada").await;
+    shop.ingest([traits("ada", &json!({"email": "moved@example.org"}))]).await;
+    shop.erase("ada").await;
+    shop.operator.run(&format!("message report ada-app {} bounced", offer.id)).await;
+
+    shop.join("dan").await;
+    let to_dan = shop.trigger("dan", "offer-email").await.remove(0);
+    shop.erase("dan").await;
+    shop.operator.run(&format!("message report dan {} bounced", to_dan.id)).await;
+
+    // A bounce says nothing about the person's other addresses.
+    for (id, email, receipts) in
+        [("ben", offer.to.as_str(), 0), ("cleo", "moved@example.org", 1), ("eve", &to_dan.to, 0)]
+    {
+        shop.ingest([traits(id, &json!({"email": email}))]).await;
+        assert_eq!(shop.trigger(id, "receipt-email").await.len(), receipts, "{email}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_imported_order_does_not_let_an_import_subscribe_an_erased_person() {
+    let shop = RecipientFixture::start("").await;
+    shop.join("ada").await;
+    shop.erase("ada").await;
+    let timestamp = "2020-01-01T00:00:00Z".to_owned();
+    shop.ingest([pb::Event { historical: true, timestamp, ..consent("shop-7", "granted") }]).await;
+    for historical in [true, false] {
+        let order = with_traits(event("shop-7", "Order Completed", &json!({})), &json!({"email": "ada@example.org"}));
+        shop.ingest([pb::Event { historical, ..order }]).await;
+        let result = shop.import_subscriber("ada@example.org", "shop-7").await;
+        assert_eq!(result.to_string().contains("this address was erased"), historical, "{result}");
+    }
+    assert_eq!(shop.trigger("shop-7", "offer-email").await.len(), 1);
 }

@@ -184,7 +184,6 @@ async fn neither_a_message_to_someone_else_nor_one_that_a_restore_leaves_unknown
     shop.operator.run(&format!("backup {}", directory.path().display())).await;
     let timestamp = now().to_string();
     shop.replace(2).await;
-    shop.operator.run("cluster kill-switch --everything --reason restored").await;
     shop.operator.run(&format!("restore {}", directory.path().display())).await;
     let lost = |id| pb::Event { timestamp: timestamp.clone(), ..event(id, "Ready", &json!({})) };
     shop.ingest(["ada", "ben"].map(lost)).await;

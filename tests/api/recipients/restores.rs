@@ -1,7 +1,5 @@
 //! What recipients get after a restore.
 
-use std::process::Command;
-
 use baton_client::Answer;
 use serde_json::{Value, json};
 use tests::waiting::{eventually, now};
@@ -39,7 +37,6 @@ async fn a_supplement_brings_what_no_service_can_send_again() {
 
     for shard_count in [3, 2] {
         shop.replace(shard_count).await;
-        shop.operator.run("cluster kill-switch --everything --reason restored").await;
         shop.operator.run(&format!("restore {backups}")).await;
         shop.operator.release().await;
         shop.until_merged("eve", "finn").await;
@@ -82,7 +79,6 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
     let restore = format!("restore {}", older["place"].as_str().unwrap());
     for shard_count in [3, 2] {
         shop.replace(shard_count).await;
-        shop.operator.run("cluster kill-switch --everything --reason restored").await;
         let output = shop.operator.run(&restore).await;
         assert!(output.contains("lacks 3 later merges") && output.contains("ada + gus, ben + finn"), "{output}");
         shop.operator.release().await;
@@ -99,9 +95,11 @@ async fn an_older_backup_gets_the_opt_out_events_of_a_newer_one_but_not_its_opt_
     std::fs::remove_file(shard.path()).unwrap();
     std::fs::write(shard.path(), "damaged").unwrap();
     shop.replace(3).await;
-    let output = shop.operator.run(&restore).await;
-    assert!(output.contains("skipped some opt-outs of the newer backup"), "{output}");
-    assert_eq!(shop.trigger("cleo", "offer-email").await.len(), 0);
+    shop.operator.run(&restore).await;
+    shop.operator.release().await;
+    for (customer, offers) in [("ada", 0), ("ben", 0), ("cleo", 0), ("dan", 1)] {
+        assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,7 +129,7 @@ async fn an_opt_out_that_no_event_replays_outlasts_a_restore_under_each_id() {
     shop.operator.run(&backup).await;
 
     shop.replace(3).await;
-    shop.operator.run(&format!("restore {}", older["place"].as_str().unwrap())).await;
+    shop.operator.restore(older["place"].as_str().unwrap()).await;
     for (id, offers) in [("ada", 0), ("ada-app", 0), ("ben", 1)] {
         assert_eq!(shop.trigger(id, "offer-push").await.len(), offers, "{id}");
     }
@@ -162,7 +160,7 @@ async fn a_lift_since_the_backup_lets_receipts_through() {
     shop.operator.run(&backup).await;
 
     shop.replace(3).await;
-    shop.operator.run(&format!("restore {}", older["place"].as_str().unwrap())).await;
+    shop.operator.restore(older["place"].as_str().unwrap()).await;
     eventually("the job has run", async || shop.operator.last_run("restored-opt-outs").await).await;
     assert_eq!(shop.trigger("ada", "receipt-email").await.len(), 1);
 }
@@ -179,11 +177,9 @@ async fn a_backup_gets_the_opt_outs_and_erasures_of_a_newer_archive() {
     shop.operator.until_archived().await;
     let old_archive = std::fs::read_dir(archive.path()).unwrap().next().unwrap().unwrap().path();
     let mut restores = Vec::new();
-    for (location, option) in
-        [(&archive, String::new()), (&elsewhere, format!(" --erasures {}", old_archive.display()))]
-    {
+    for location in [&archive, &elsewhere] {
         let backup = shop.operator.run(&format!("backup {} -o json", location.path().display())).await;
-        restores.push(format!("restore {}{option}", backup.parse::<Value>().unwrap()["place"].as_str().unwrap()));
+        restores.push(format!("restore {}", backup.parse::<Value>().unwrap()["place"].as_str().unwrap()));
     }
     shop.ingest([consent("ada", "denied")]).await;
     shop.operator.run("suppression add ben@example.org --reason asked").await;
@@ -192,62 +188,14 @@ async fn a_backup_gets_the_opt_outs_and_erasures_of_a_newer_archive() {
 
     for (shard_count, restore) in [3, 2].into_iter().zip(restores) {
         shop.replace(shard_count).await;
-        shop.operator.run("cluster kill-switch --everything --reason restored").await;
         let output = shop.operator.run(&restore).await;
-        assert!(output.contains(&format!("from the newer {}", old_archive.display())), "{output}");
+        assert!(output.contains(&format!("opt-outs, erasures and keys in {}", old_archive.display())), "{output}");
         shop.operator.release().await;
         assert_eq!(shop.customer("cleo").await, None);
         for (customer, offers) in [("ada", 0), ("ben", 0), ("dan", 1)] {
             assert_eq!(shop.trigger(customer, "offer-email").await.len(), offers, "{customer}");
         }
     }
-
-    let successor = shop.operator.until_archived().await;
-    shop.replace(2).await;
-    let output = shop.operator.run(&format!("restore {successor} --erasures {}", old_archive.display())).await;
-    assert!(output.contains("did not use the erasures and opt-outs"), "{output}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_on_a_snapshot_of_its_disk_sends_only_transactional_messages() {
-    check_snapshot("--everything", "--channel email").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_stays_paused_when_the_switch_of_a_channel_ends() {
-    check_snapshot("--channel email", "--everything").await;
-}
-
-/// The copy has the operator's switch `own`, and the node then turns on `protective`.
-async fn check_snapshot(own: &str, protective: &str) {
-    let archive = tempfile::tempdir().unwrap();
-    let mut shop = RecipientFixture::with_settings(&archive_settings(&archive), "").await;
-    shop.join("ada").await;
-    shop.operator.run(&format!("cluster kill-switch {own} --reason snapshot")).await;
-    shop.operator.until_archived().await;
-    let data = shop.cluster.node(1).home().join("data");
-    let snapshot = data.with_extension("snapshot");
-    shop.cluster.node_mut(1).kill().await.unwrap();
-    assert!(Command::new("cp").arg("-a").args([&data, &snapshot]).status().unwrap().success());
-    shop.start_again().await;
-    for event in [consent("ada", "denied"), event("ada", "Visited", &json!({}))] {
-        shop.ingest([event]).await;
-        shop.operator.until_archived().await;
-    }
-    shop.cluster.node_mut(1).kill().await.unwrap();
-    std::fs::remove_dir_all(&data).unwrap();
-    std::fs::rename(&snapshot, &data).unwrap();
-    shop.start_again().await;
-
-    let is_paused = async || shop.operator.run("cluster kill-switch").await.contains("earlier copy").then_some(());
-    eventually("the node pauses", is_paused).await;
-    shop.operator.run(&format!("cluster kill-switch {own} --off")).await;
-    shop.ingest([event("ada", "offer-email", &json!({"mark": "offer"}))]).await;
-    shop.ingest([event("ada", "receipt-email", &json!({"mark": "receipt"}))]).await;
-    eventually("the receipt", async || shop.received_so_far("receipt").pop()).await;
-    assert!(shop.received_so_far("offer").is_empty());
-    shop.operator.run(&format!("cluster kill-switch {protective} --off")).await;
-    eventually("the offer", async || shop.received_so_far("offer").pop()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -290,10 +238,10 @@ async fn a_rehearsal_sends_and_archives_nothing() {
         .operator
         .try_run("template send-test note --allow-missing --customer ada --channel email --to ada@example.org")
         .await;
-    assert!(format!("{tested:?}").contains("rehearsal"), "{tested:?}");
-    for release in ["cluster kill-switch --everything --off", &format!("cluster release --failed-at {} --yes", now())] {
-        assert!(shop.operator.try_run(release).await.unwrap_err().contains("rehearsal cannot be released"));
-    }
+    assert!(format!("{tested:?}").contains("not sent to ada@example.org"), "{tested:?}");
+    assert!(shop.operator.try_run("cluster health").await.unwrap_err().contains("rehearsal"));
+    let release = format!("cluster release --failed-at {} --yes", now());
+    assert!(shop.operator.try_run(&release).await.unwrap_err().contains("rehearsal cannot be released"));
     let listed: Value =
         shop.operator.run(&format!("backup list {} -o json", archive.path().display())).await.parse().unwrap();
     assert_eq!(listed["archives"].as_array().unwrap().len(), 1);
@@ -374,6 +322,6 @@ async fn an_older_backup_does_not_bring_back_the_pending_sign_up_of_an_erased_cu
     shop.operator.until_archived().await;
 
     shop.replace(3).await;
-    shop.operator.run(&format!("restore {}", backup.parse::<Value>().unwrap()["place"].as_str().unwrap())).await;
+    shop.operator.restore(backup.parse::<Value>().unwrap()["place"].as_str().unwrap()).await;
     assert_eq!(shop.customer(pending.as_str().unwrap()).await, None);
 }

@@ -79,7 +79,7 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
         if is_restored {
             // As many shards as the backup has, but with other slots.
             shop.replace(7).await;
-            shop.operator.run(&format!("restore {}", directory.path().display())).await;
+            shop.operator.restore(directory.path().to_str().unwrap()).await;
         }
         assert_eq!(json_of(&shop, "segment list").await["segments"][0]["members"], 100);
         assert_eq!(json_of(&shop, "cluster check").await["customers"], 300);
@@ -143,5 +143,6 @@ async fn the_archive_keeps_up_with_a_series_of_splits() {
     shop.operator.run("cluster watch 1 2").await;
     set_plans(&shop, 3).await;
     shop.restore("").await;
+    shop.operator.release().await;
     assert_eq!(json_of(&shop, "segment list").await["segments"][0]["members"], 100);
 }

@@ -309,7 +309,7 @@ async fn a_pending_sign_up_is_no_customer_and_a_supplement_keeps_a_confirmed_one
 
     shop.operator.run(&format!("backup {backups} --supplement")).await;
     shop.replace(2).await;
-    shop.operator.run(&format!("restore {backups}")).await;
+    shop.operator.restore(&backups.to_string()).await;
     let has_address = async || shop.operator.try_run("customer find ada@example.org").await.ok();
     eventually("the subscriber has their address", has_address).await;
 }

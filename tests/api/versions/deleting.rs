@@ -151,7 +151,7 @@ async fn customers_exit_even_if_the_id_is_published_again_at_once() {
     let backups = node.sink().with_file_name("backups");
     operator(&node).run(&format!("backup {}", backups.display())).await;
     let restored = start().await;
-    operator(&restored).run(&format!("restore {}", backups.display())).await;
+    operator(&restored).restore(backups.to_str().unwrap()).await;
     for node in [node, restored] {
         let exited = async || {
             let timeline = read_timeline(node.connection(), "ada").await;

@@ -49,6 +49,7 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards_under_load() 
     let before = sink().await;
     let after = sink().await;
     let mut events = run_and_lose(&backups, &before).await;
+    let release = format!("baton cluster release --failed-at {} --continue cart", now());
 
     let _turn = lock_cluster_tests().await;
     let mut config = LocalClusterConfig::new(baton(), 3);
@@ -60,7 +61,6 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards_under_load() 
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
     let endpoint = cluster.endpoints()[0].clone();
-    run_cli("baton cluster kill-switch --everything --reason restored", &endpoint).await;
     let output = run_cli(&format!("baton restore {backups}"), &endpoint).await;
     assert!(output.contains("the cluster is catching up"), "{output}");
 
@@ -74,8 +74,8 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards_under_load() 
     let accepted = answers.iter().filter(|answer| matches!(answer, Answer::Accepted(_))).count();
     let duplicates = answers.iter().filter(|answer| matches!(answer, Answer::Duplicate)).count();
     assert!(accepted > 0 && duplicates > 0 && accepted + duplicates == events.len(), "{accepted} and {duplicates}");
-    let preview: Value = serde_json::from_str(&run_cli("baton cluster catch-up -o json", &endpoint).await).unwrap();
-    assert_eq!(after.receipts().sends(), 0, "nothing is sent before the operator finishes");
+    let preview: Value = serde_json::from_str(&run_cli(&format!("{release} -o json"), &endpoint).await).unwrap();
+    assert_eq!(after.receipts().sends(), 0, "nothing is sent before the release");
 
     // Another leader is lost while the events are applied.
     let lose = async {
@@ -84,7 +84,8 @@ async fn a_lost_cluster_catches_up_in_a_different_number_of_shards_under_load() 
         }
         cluster.node_mut(3).kill().await.unwrap();
     };
-    let finish = run_cli("baton cluster kill-switch --everything --off", &endpoint);
+    let release = format!("{release} --yes");
+    let finish = run_cli(&release, &endpoint);
     tokio::time::timeout(3 * READY_MAX, async { tokio::join!(finish, lose) }).await.unwrap();
     restart(&mut cluster, 3).await;
     check_events(&client, &events).await;

@@ -73,6 +73,7 @@ async fn the_packaged_node_grows_to_three_as_the_manual_says() {
     let shell = OperatorShell::new();
     let relay = shell.start_relay().await;
     shell.run(PACKAGED_NODE);
+    publish(&shell);
     shell.run("baton event send ada --trait plan=gold");
     shell.runbook(SECURITY, "Set up a secured cluster").end_before("**2. ").run_blocks();
     shell.runbook("docs/operations/deployment.md", "Grow one node to three").run_blocks();
@@ -87,7 +88,6 @@ async fn the_packaged_node_grows_to_three_as_the_manual_says() {
     // Every quorum now needs the new address.
     shell.lose_disk(1);
     shell.until("baton customer get ada", "gold").await;
-    publish(&shell);
     order(&shell, "ada", 1);
     received(&relay, 1).await;
 }

@@ -58,7 +58,7 @@ pub(crate) async fn work_queue_resumes_after_a_restore() -> Result<String, Skipp
     let backup = directory.path().join("backup");
     shop.operator.run(&format!("backup {}", backup.display())).await;
     let restored = BrokerFixture::start(1, &server.connection()).await;
-    restored.operator.run(&format!("restore --by tests {}", backup.display())).await;
+    restored.operator.restore(backup.to_str().unwrap()).await;
     restored.until("it is refused", |status| status.problems.iter().any(|problem| problem.contains("workqueue"))).await;
     drop(shop);
     server.produce(ada_records(3..6)).await;
@@ -104,7 +104,7 @@ pub(crate) async fn an_old_consumer_is_deleted_later() -> Result<String, Skipped
     let backup = directory.path().join("backup");
     shop.operator.run(&format!("backup {}", backup.display())).await;
     let mut restored = BrokerFixture::start(1, &server.connection()).await;
-    restored.operator.run(&format!("restore --by tests {}", backup.display())).await;
+    restored.operator.restore(backup.to_str().unwrap()).await;
     eventually("both read", async || (consumers().await == 2).then_some(())).await;
     restored.cluster.node_mut(1).restart().await.unwrap();
     server.produce(ada_records(0..1)).await;
@@ -128,7 +128,6 @@ pub(crate) async fn an_old_consumer_outlasts_the_catch_up() -> Result<String, Sk
     shop.operator.run(&format!("backup {}", directory.path().display())).await;
     drop(shop);
     let restored = BrokerFixture::start(1, &server.connection()).await;
-    restored.operator.run("cluster kill-switch --everything --reason restored").await;
     restored.operator.run(&format!("restore --by tests {}", directory.path().display())).await;
     eventually("both have a consumer", async || (consumers().await == 2).then_some(())).await;
     // After five idle seconds, a released cluster would delete it.

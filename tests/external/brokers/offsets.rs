@@ -55,7 +55,7 @@ pub(crate) async fn a_recreated_topic_is_read_from_its_beginning(kind: TestBroke
     new.produce(ada_records(5..13)).await;
     for (server, is_recreated) in [(old, false), (new, true)] {
         let shop = BrokerFixture::start(1, &server.connection()).await;
-        shop.operator.run(&format!("restore --by tests {}", backup.display())).await;
+        shop.operator.restore(backup.to_str().unwrap()).await;
         shop.until("the rest is read", |status| status.events == 13).await;
         assert!(shop.orders("ada").await.into_iter().eq(0..13));
         let health = shop.operator.try_run("cluster health").await.unwrap_or_else(|output| output);
@@ -88,7 +88,7 @@ pub(crate) async fn reading_resumes_after_a_restore() -> Result<String, Skipped>
 
     server.produce(ada_records(6..9)).await;
     let restored = BrokerFixture::start_as(cluster_id, 1, &server.connection(), "").await;
-    restored.operator.run(&format!("restore --by tests {}", backup.display())).await;
+    restored.operator.restore(backup.to_str().unwrap()).await;
     restored.until("the rest is read", |status| status.events == 6 + BUSY_RECORDS as u64).await;
     assert!(restored.orders("ada").await.into_iter().eq(3..9));
     for customer in 0..20 {

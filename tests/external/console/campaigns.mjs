@@ -25,7 +25,7 @@ function start(perSecond) {
     storage.dir = "data"
     delivery.providers.out = {type = "file", path = "sent.jsonl", per_second = ${perSecond}}
     delivery.channels.email.providers = ["out"]`);
-  node = spawn(baton, ["serve", "--init", "--config", "node.toml"], { stdio: "ignore" });
+  node = spawn(baton, ["serve", "--temporary", "--init", "--config", "node.toml"], { stdio: "ignore" });
   node.unref();
   return eventually(() => cli("cluster health"));
 }

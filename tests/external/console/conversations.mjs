@@ -25,7 +25,7 @@ writeFileSync("node.toml", `
   out = {type = "file", path = "sent.jsonl"}
   grid = {type = "http", recipe = "sendgrid", endpoint = "http://${outside}", api_key = "a", from = "shop@example.org", webhook_password = "${secret}"}
   twilio = {type = "http", recipe = "twilio", endpoint = "http://${outside}", account = "AC1", token = "${secret}", from = "+15017250604"}`);
-const node = spawn(baton, ["serve", "--init", "--config", "node.toml"], { stdio: "ignore" });
+const node = spawn(baton, ["serve", "--temporary", "--init", "--config", "node.toml"], { stdio: "ignore" });
 node.unref();
 process.on("exit", () => node.kill("SIGKILL"));
 

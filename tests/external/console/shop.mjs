@@ -94,7 +94,7 @@ steps:
   - {id: done, exit: completed}
 `);
 
-const node = spawn(baton, ["serve", "--config", "node.toml"], { stdio: "ignore" });
+const node = spawn(baton, ["serve", "--temporary", "--config", "node.toml"], { stdio: "ignore" });
 process.on("exit", () => node.kill("SIGKILL"));
 node.unref();
 

@@ -63,7 +63,7 @@ client_id = "baton"
 client_secret = "secret"
 redirect_url = "${root}/callback"
 `);
-  const node = spawn(baton, ["serve", "--config", "node.toml"]);
+  const node = spawn(baton, ["serve", "--temporary", "--config", "node.toml"]);
   let log = "";
   for (const output of [node.stdout, node.stderr]) output.on("data", (text) => (log += text));
   try {

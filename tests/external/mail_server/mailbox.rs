@@ -38,7 +38,7 @@ const REPLIES: usize = 60;
 pub(crate) async fn it_is_read() -> Result<String, Skipped> {
     let servers = MailServers::start().await?;
     servers.deliver("From: early@example.org\n\nThis was here before Baton.").await;
-    let mut config = LocalClusterConfig::new(baton(), 3);
+    let mut config = LocalClusterConfig::temporary(baton(), 3);
     config.shard_count = 2;
     config.every_node.settings = servers.settings("tea-time").parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
@@ -118,10 +118,8 @@ async fn reading_resumes_after_a_restore(servers: &MailServers, backup: &Path) {
         .unwrap();
     let cluster = LocalCluster::start(config).await.unwrap();
     let caller = TestCaller::new(cluster.node(1).endpoint());
-    caller.run("cluster kill-switch --everything --reason restored").await;
     servers.deliver("From: late-bird@example.org\n\nIs it back?").await;
-    caller.run(&format!("restore {}", backup.display())).await;
-    caller.run("cluster kill-switch --everything --off").await;
+    caller.restore(backup.to_str().unwrap()).await;
     let has_both = |listed: &String| listed.contains("early-bird") && listed.contains("late-bird");
     let listed =
         eventually("both strangers", async || caller.try_run("conversation list").await.ok().filter(has_both)).await;

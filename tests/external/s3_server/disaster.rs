@@ -1,13 +1,15 @@
 //! Three nodes and their disks are destroyed during a broadcast, while recipients opt out, are merged and are erased.
-//! The restore from the bucket is judged from outside: by what the API had acknowledged, and by what the provider
-//! received.
+//! The restore from the encrypted archive in a bucket is killed twice. It is judged from outside: by what the API had
+//! acknowledged, and by what the provider received.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use baton_client::Answer;
 use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
+use baton_wire::pb::admin::v1::GetClusterRequest;
 use baton_wire::pb::v1 as pb;
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -26,8 +28,11 @@ use crate::Skipped;
 /// The first half may act, and the others only receive.
 const CUSTOMERS: usize = 1_000;
 
+const RECIPIENT: &str = "age17tq07squ76ga6cllhnsv5464cet7crwjcc2f45eu9kcf6uy8496qffq8e2";
+const IDENTITY: &str = "AGE-SECRET-KEY-1CA5SN2FWHEV6JN8LCKJ03DD9F76GZP9EQDW8TCF85GDS8GP6WW6QJN6JLE";
+
 const DOCUMENTS: &str = "
-{kind: Channel, id: email, type: email,  providers: [out]}
+{kind: Channel, id: email, type: email, providers: [out], at_most_once: true}
 ---
 {kind: Topic, id: offers, default: subscribed}
 ---
@@ -69,10 +74,14 @@ pub(crate) async fn run() -> Result<String, Skipped> {
     let acknowledged = run_and_destroy(start(&server, &provider, 4, 5).await, &received).await;
     let failed_at = now();
 
-    let cluster = start(&server, &provider, 3, 500).await;
+    let mut cluster = start(&server, &provider, 3, 500).await;
     let before: BTreeSet<_> = received.lock().unwrap().drain(..).map(|(customer, _)| customer).collect();
     let operator = TestCaller::new(cluster.node(2).endpoint());
-    let restored = command(&server, &operator, "restore s3://shop/archive").await;
+    let identity = server.directory.path().join("identity.txt");
+    std::fs::write(&identity, IDENTITY).unwrap();
+    let restore = format!("restore s3://shop/archive --concurrency 1 --identity {}", identity.display());
+    interrupt(command_for(&server, &operator, &restore), &mut cluster).await;
+    let restored = command(&server, &operator, &restore).await;
     let moment: Timestamp = restored["restored_time"].as_str().unwrap().parse().unwrap();
     let released = command(&server, &operator, &format!("cluster release --failed-at {failed_at} --yes")).await;
     assert_eq!(released["warning"], Value::Null);
@@ -103,6 +112,29 @@ pub(crate) async fn run() -> Result<String, Skipped> {
     Ok(format!("{} acts were kept, and {:#} were lost", kept.len(), failed_at.duration_since(moment)))
 }
 
+/// Kills a restore once it has begun to write, and a node with it.
+async fn interrupt(mut restore: Command, cluster: &mut LocalCluster) {
+    let client = TestCaller::new(cluster.node(2).endpoint()).client();
+    let mut restore = restore.stdout(Stdio::null()).spawn().unwrap();
+    let status = async || {
+        let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
+        client.ask(GetClusterRequest {}, call).await.unwrap()
+    };
+    // The command runs in short slices, so that it cannot finish between two looks.
+    let slice = format!("kill -CONT {0} && sleep 0.02 && kill -STOP {0}", restore.id().unwrap());
+    let mut slices_since_begin = 0;
+    while slices_since_begin < 2 {
+        slices_since_begin += u32::from(status().await.restore_source.is_some());
+        assert_eq!(restore.try_wait().unwrap(), None, "the restore ended before it was killed");
+        assert!(Command::new("sh").args(["-c", &slice]).status().await.unwrap().success());
+    }
+    restore.kill().await.unwrap();
+    cluster.node_mut(1).kill().await.unwrap();
+    cluster.node_mut(1).start().unwrap();
+    let status = status().await;
+    assert!(status.restore_source.is_some() && status.catch_up.is_none(), "{status:?}");
+}
+
 async fn start(server: &S3Server, provider: &FakeHttpServer, shard_count: u32, per_second: u32) -> LocalCluster {
     let mut config = LocalClusterConfig {
         shard_count,
@@ -110,7 +142,7 @@ async fn start(server: &S3Server, provider: &FakeHttpServer, shard_count: u32, p
         ..LocalClusterConfig::new(baton(), 3)
     };
     let settings = format!(
-        "archive = {{location = 's3://shop/archive', interval_seconds = 2, recipients = ['none']}}
+        "archive = {{location = 's3://shop/archive', interval_seconds = 2, recipients = ['{RECIPIENT}']}}
         delivery.providers.out = {{type = 'webhook', url = '{}', secret = 'whsec_{}', per_second = {per_second}}}",
         provider.origin(),
         "eHh4".repeat(8)
@@ -218,11 +250,16 @@ async fn states(operator: &TestCaller) -> BTreeMap<String, String> {
 }
 
 async fn command(server: &S3Server, operator: &TestCaller, words: &str) -> Value {
-    let mut command = Command::new(baton());
-    command.args(words.split(' ')).args(["--endpoint", &operator.endpoint, "-o", "json"]).envs(environment(server));
-    let output = command.output().await.unwrap();
+    let output = command_for(server, operator, words).output().await.unwrap();
     assert!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout).unwrap()
+}
+
+fn command_for(server: &S3Server, operator: &TestCaller, words: &str) -> Command {
+    let mut command = Command::new(baton());
+    command.args(words.split(' ')).args(["--endpoint", &operator.endpoint, "-o", "json"]).envs(environment(server));
+    command.kill_on_drop(true);
+    command
 }
 
 async fn provider(received: ProviderRequests) -> FakeHttpServer {
