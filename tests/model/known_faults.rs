@@ -11,7 +11,7 @@ pub(crate) struct KnownFault {
     pub is_shown_by: fn(&Model, Operation) -> bool,
 }
 
-const KNOWN_FAULTS: [KnownFault; 8] = [
+const KNOWN_FAULTS: [KnownFault; 6] = [
     // The order counts twice: `cart a; cart b; order a tea; order b tea; merge a b`.
     KnownFault { name: "order-under-two-ids", is_shown_by: sends_order_of_another_customer },
     // The order or its refund gets the rate of the merge: `cart a; order b pot; publish; merge b a`.
@@ -22,11 +22,6 @@ const KNOWN_FAULTS: [KnownFault; 8] = [
     KnownFault { name: "merge-misses-refund", is_shown_by: merges_refund_with_its_order },
     // The order does not count: `join a x; cart a; pause a; cart b; merge a b; order b bag late 3`.
     KnownFault { name: "merge-forgets-earlier-entry", is_shown_by: sends_late_order_after_merge },
-    // The timestamps decide: `address b x; opt-in a; backup; merge a b; withdraw b late 4; restore-supplement`.
-    KnownFault { name: "restore-merges-after-late-opt-out", is_shown_by: restores_merge_and_late_opt_out },
-    // The secondary's data is lost:
-    // `join a x; cart b; erase b; allow b; backup; cart b; merge a b; restore-supplement`.
-    KnownFault { name: "restore-loses-merge", is_shown_by: restores_merge_of_erased_id },
     // The customer is missing: `join a x; backup; erase a; allow a; opt-in a; restore-supplement; cart b; merge a b`.
     KnownFault { name: "restore-loses-opt-in", is_shown_by: restores_opt_in_of_erased_id },
 ];
@@ -69,18 +64,6 @@ fn merges_refund_with_its_order(model: &Model, operation: Operation) -> bool {
 fn sends_late_order_after_merge(model: &Model, operation: Operation) -> bool {
     let Some(sent) = model.event_of(operation).filter(|sent| sent.before_step.is_some()) else { return false };
     matches!(sent.event, Event::Order(_)) && model.primary(Id::A) == model.primary(Id::B)
-}
-
-fn restores_merge_and_late_opt_out(model: &Model, operation: Operation) -> bool {
-    let Some(backup) = model.backup() else { return false };
-    let is_such_merge = |id| model.primary(id) != backup.primary(id) && model.has_opt_out_dated_before(backup, id);
-    operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(is_such_merge)
-}
-
-fn restores_merge_of_erased_id(model: &Model, operation: Operation) -> bool {
-    let Some(backup) = model.backup() else { return false };
-    let is_such_merge = |id| model.primary(id) != backup.primary(id) && model.customer(id).was_erased();
-    operation == Operation::Cluster(ClusterOperation::RestoreSupplement) && Id::ALL.into_iter().any(is_such_merge)
 }
 
 fn restores_opt_in_of_erased_id(model: &Model, operation: Operation) -> bool {

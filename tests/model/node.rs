@@ -206,6 +206,10 @@ impl Node {
     /// Kills the node, and follows `docs/operations/restore.md`. `source` has the arguments of the restore.
     async fn restore(&mut self, source: &str) {
         self.process.kill().await;
+        if self.is_archive_lost {
+            // A write that was in progress at the loss may have created the directory again.
+            fs::remove_dir_all(self.files.path().join("archives")).ok();
+        }
         let failed_at = self.now + SignedDuration::from_secs(1);
         self.now += SignedDuration::from_mins(1);
         let successor = Process::start(&self.files, self.process.number + 1, self.now).await;

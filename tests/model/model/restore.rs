@@ -3,16 +3,11 @@
 //! No service sends its events again before the release, so addresses, orders and imports are those of the backup.
 
 use super::customer::State;
-use super::statement::{Cause, OptIn, OptOut, Proof};
-use super::{Model, Truth, require};
+use super::statement::{Cause, OptIn, OptOut, Proof, Time};
+use super::{Model, SentEvent, Truth, require};
 use crate::operation::{Event, Id, Mailbox};
 
 impl Model {
-    /// Whether the customer has an opt-out that arrived after a backup, with a timestamp from before it.
-    pub fn has_opt_out_dated_before(&self, backup: &Self, id: Id) -> bool {
-        self.customer(id).opt_outs.iter().any(|opt_out| opt_out.step > backup.step && opt_out.at < backup.now())
-    }
-
     /// Without another copy, everything since the backup is lost.
     pub(super) fn restore_only_copy(&mut self) -> Option<()> {
         let backup = self.copies.backup.take()?;
@@ -74,7 +69,11 @@ impl Model {
         self.publishes = backup.publishes;
         self.newsletters.clear();
         // A statement since the backup may have been replayed, which would make its repetition a duplicate.
-        self.sent.retain(|it| it.step < backup.step || matches!(it.event, Event::Order(_) | Event::Refund(_)));
+        let is_new = |it: &SentEvent| {
+            let [had_it, has_it] = [&*backup, &lost].map(|model| model.customer(it.id).events.contains(&it.step));
+            it.step > backup.step || (has_it && !had_it)
+        };
+        self.sent.retain(|it| !is_new(it) || matches!(it.event, Event::Order(_) | Event::Refund(_)));
 
         let was_erased = |id: &Id| lost.customers[*id as usize].erased_at > Some(backup.now());
         for id in Id::ALL.into_iter().filter(was_erased) {
@@ -128,7 +127,7 @@ impl Model {
     }
 
     /// An entry that reached a person's second address through a merge still does when the restore has undone that. A
-    /// new ban on the other id's address must, and any other entry may.
+    /// ban on the other id's address since the backup must, and any other entry since then may.
     fn take_entries_of_undone_merge(&mut self, lost: &Self, since: usize, id: Id) {
         let now = self.now();
         let Some(own) = self.customer(id).address else { return };
@@ -137,7 +136,8 @@ impl Model {
             let is_clear = is_partners
                 && !self.customer(id).former.contains_key(&mailbox)
                 && !lost.list(mailbox).is_erased.is_possible();
-            for entry in lost.list(mailbox).entries.iter().filter(|entry| entry.cause != Cause::Bounce) {
+            let new = lost.list(mailbox).entries.iter().filter(|it| it.step > since || it.at > Time::of_step(since));
+            for entry in new.filter(|entry| entry.cause != Cause::Bounce) {
                 let holds = entry.holds & Truth::certain_if(is_clear && entry.cause.is_ban() && entry.step > since);
                 let cause = if entry.cause == Cause::Withdrawal { entry.cause } else { Cause::Inherited };
                 let opt_out = OptOut { cause, author: None, ..entry.holding(holds) };
