@@ -87,8 +87,10 @@ impl SystemGroup {
 
     /// Holds messages until a cluster that archives has been checked again.
     pub(crate) async fn repeat_archive_check(&self) {
-        let is_due = |check| check == ArchiveCheck::Done && self.may_archive();
-        self.change_archive_check(|check| if is_due(check) { ArchiveCheck::Repeating } else { check }).await;
+        if self.may_archive() {
+            let repeat = |check| if check == ArchiveCheck::Done { ArchiveCheck::Repeating } else { check };
+            self.change_archive_check(repeat).await;
+        }
     }
 
     /// Returns when messages wait for a check of the archive.
@@ -129,7 +131,7 @@ impl SystemGroup {
         Ok(())
     }
 
-    async fn change_archive_check(&self, change: impl FnOnce(ArchiveCheck) -> ArchiveCheck) {
+    async fn change_archive_check(&self, change: fn(ArchiveCheck) -> ArchiveCheck) {
         let _guard = self.refreshing.lock().await;
         self.topology.send_if_modified(|topology| {
             let next = change(topology.archive_check);
