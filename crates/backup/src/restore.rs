@@ -58,6 +58,9 @@ pub struct RestoreInput {
 impl RestoreInput {
     /// Finds and verifies the copies that are related to `base`. Fails if one cannot be read, unless it may be skipped.
     pub async fn gather(base: DataCopy, options: &RestoreOptions<'_>) -> Result<Self, BackupError> {
+        if base.archive.is_none() {
+            base.verify_list_and_keys().await?;
+        }
         let supplement = base.supplement(options.identity).await?;
         let mut erasures = ErasureSet::default();
         for file in options.further.iter().filter_map(StoreAddress::as_file) {
