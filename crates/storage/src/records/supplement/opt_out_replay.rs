@@ -128,7 +128,13 @@ impl OptOutReplay {
         let address = lookup_address(record)?;
         let holders = self.holders.get(&address)?;
         let channel = record.address.as_ref()?.kind;
+        // An id that stays merged keeps the other's addresses as former ones.
+        let is_undone =
+            |id: &CustomerId, other: &CustomerId| self.undone.contains(&[id.min(other).clone(), id.max(other).clone()]);
         let is_separated = |id: &&CustomerId| {
+            if !self.partners.get(*id).into_iter().flatten().any(|other| is_undone(id, other)) {
+                return false;
+            }
             let Some(own) = self.restored.get(*id).filter(|own| !own.contains_key(&address)) else { return false };
             own.iter().any(|(other, is_current)| *is_current && other.kind() == address.kind())
         };
