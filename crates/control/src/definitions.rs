@@ -248,6 +248,9 @@ impl DefinitionStore {
         // deletion, because its result is checked against running enrolments and must not be stale.
         let is_local = request.dry_run && request.delete == DeleteSelection::Nothing;
         let mut writer = if is_local { None } else { Some(self.writer().await?) };
+        if writer.is_some() && self.system.is_being_restored() {
+            return Err(DefinitionsError::BeingRestored);
+        }
         let verb = match (&request.delete, &request.broadcast) {
             (_, Some((id, BroadcastAction::Cancel))) => &format!("broadcast cancel {id}"),
             (_, Some((id, BroadcastAction::Resume))) => &format!("broadcast resume {id}"),
@@ -385,9 +388,6 @@ impl DefinitionStore {
     /// Acquires the system group's exclusive writer, and compiles the newest version if this node has not done so yet.
     async fn writer(&self) -> Result<GroupWriter<'_>, DefinitionsError> {
         let writer = self.system.writer().await.map_err(|error| unavailable(&error))?;
-        if self.system.is_being_restored() {
-            return Err(DefinitionsError::BeingRestored);
-        }
         if writer.version() > self.version() {
             self.load().await.map_err(|error| unavailable(&error))?;
         }
