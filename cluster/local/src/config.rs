@@ -8,6 +8,7 @@ use toml::Table;
 
 /// The configuration of a local cluster. Start with [`Self::new`] and override fields.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct LocalClusterConfig {
     /// The `baton` to run; see [`binary_under_test`](crate::binary_under_test).
     pub binary: PathBuf,

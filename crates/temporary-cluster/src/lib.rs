@@ -61,13 +61,12 @@ impl TemporaryCluster {
         secured: bool,
     ) -> anyhow::Result<Self> {
         let binary = std::env::current_exe().context("cannot find the path of this executable")?;
-        let mut local = baton_local_cluster::LocalClusterConfig::new(binary, count);
+        let mut local = baton_local_cluster::LocalClusterConfig::temporary(binary, count);
         local.directory = Some(directory.join(Self::PROCESSES_DIR));
         local.cluster_id = (!config.cluster.id.is_empty()).then(|| config.cluster.id.clone());
         local.secured = secured;
         local.shard_count = config.cluster.shard_count;
         local.every_node.settings = settings(config, secrets)?;
-        local.every_node.flags.push("--temporary".to_owned());
         if let Some(address) = config.public.listen {
             // One public listener is enough, because any node can serve any link.
             let listen = Value::Table(Table::from_iter([("listen".to_owned(), Value::String(address.to_string()))]));

@@ -7,6 +7,7 @@ use crate::operation::ClusterOperation;
 
 /// What exists besides the running cluster.
 #[derive(Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub(super) struct Copies {
     pub backup: Option<Rc<Model>>,
     /// Whether the backup is of the running cluster, with its present shards. Otherwise a supplement is a whole backup.

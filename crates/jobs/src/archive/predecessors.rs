@@ -117,7 +117,7 @@ impl Archiver {
             match self.look_after(&address, last, before, round, must_mark, may_expire).await {
                 Ok(state) => drop(lock(&self.predecessors).insert(address, state)),
                 Err(error) => {
-                    failure = Err(format!("cannot mark or expire the earlier archive {address}: {error}").into())
+                    failure = Err(format!("cannot mark or expire the earlier archive {address}: {error}").into());
                 }
             }
         }
