@@ -87,7 +87,8 @@ impl RestoreInput {
 
     /// The archive with the latest customers and events, if those are later than the base's.
     pub fn later_archive(&self) -> Option<&DataCopy> {
-        let is_later = |copy: &&DataCopy| copy.archive.is_some() && copy.manifest().time > Some(self.base.time());
+        let complete_at = self.base.unreleased_since().unwrap_or(self.base.time());
+        let is_later = |copy: &&DataCopy| copy.archive.is_some() && copy.manifest().time > Some(complete_at);
         self.copies.iter().rfind(is_later)
     }
 

@@ -63,30 +63,32 @@ async fn an_old_backup_leads_to_the_archives_of_its_successors_even_after_its_ow
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abandoned_restore_replaces_no_archive_and_a_second_release_needs_force() {
     let directory = tempfile::tempdir().unwrap();
-    let [backups, location, east, west] =
-        ["backups", "archive", "east", "west"].map(|name| directory.path().join(name));
+    let [backups, location] = ["backups", "archive"].map(|name| directory.path().join(name));
     let mut old = archiving(&location, "").await;
     back_up(&old, &backups, &[]).await;
     visit(&old, "ada", 1).await;
+    operator(&old).run("key create leaked --role ingest").await;
     let archive = operator(&old).until_archived().await;
     old.kill().await;
 
     let mut abandoned = empty(&location, "").await;
     let output = operator(&abandoned).run(&format!("restore {}", backups.display())).await;
-    assert!(output.contains(&format!("{archive} has the customers and events up to")), "{output}");
-    operator(&abandoned).until_archived().await;
+    let has_more = format!("{archive} has the customers and events up to");
+    assert!(output.contains(&has_more) && output.contains("restored API keys: leaked"), "{output}");
+    operator(&abandoned).run("key revoke leaked").await;
+    let of_abandoned = operator(&abandoned).until_archived().await;
     abandoned.kill().await;
 
-    let (first, second) = tokio::join!(empty(&east, ""), empty(&west, ""));
+    let (first, second) = tokio::join!(NodeProcess::start(), NodeProcess::start());
     let error = refusal(&first, &["restore", location.to_str().unwrap()]).await;
     assert!(error.contains(&archive) && error.contains("was waiting for its release"), "{error}");
-    for node in [&first, &second] {
-        operator(node).run(&format!("restore {archive}")).await;
-    }
+    assert_eq!(run(&first, &["restore", &archive]).await.1["keys"], json!({}));
+    let output = operator(&second).run(&format!("restore {of_abandoned}")).await;
+    assert!(output.contains(&has_more), "{output}");
     operator(&first).release().await;
     assert_eq!(run(&first, &["customer", "get", "ada"]).await.0, 0);
     let error = refusal(&second, &["cluster", "release", "--failed-at", &now().to_string(), "--yes"]).await;
-    assert!(error.contains("has already replaced") && error.contains(east.to_str().unwrap()), "{error}");
+    assert!(error.contains("has already replaced"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,6 +12,7 @@ use baton_storage::records::{self, erasures};
 use baton_wire::pb::admin::v1 as admin;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use jiff::Timestamp;
 
 use super::changes::ChangeSorter;
 use super::rows::{self, LogPiece, RowStream, decode_error};
@@ -109,7 +110,8 @@ impl ArchiveContents {
         let shards = parts.iter().filter_map(|part| part.shard).collect();
         let keys = BackupPart { file: KEYS.to_owned(), bytes: 0, ..part(SYSTEM_GROUP) };
         let mut manifest = BackupManifest::new(id, &cluster, &admin::Settings::default(), parts);
-        manifest.time = newest.unreleased_since.is_none().then_some(self.plan.restorable_time);
+        let complete_at = newest.unreleased_since.unwrap_or(self.plan.restorable_time);
+        manifest.time = (complete_at > Timestamp::UNIX_EPOCH).then_some(complete_at);
         manifest.lineage.clone_from(&newest.lineage);
         manifest.settings = self.settings()?;
         Ok(manifest.with_shards(shards).with_extras(Some(keys), None, Vec::new()))

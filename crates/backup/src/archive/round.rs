@@ -32,6 +32,9 @@ pub struct ArchiveRound {
     /// Set while the cluster waits for its release. It lacks what its predecessor had acknowledged after this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreleased_since: Option<Timestamp>,
+    /// Whether it waits because it runs on an earlier copy of its disks. It then also lacks the keys since that time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_behind: bool,
     /// The id of the cluster.
     pub cluster: String,
     /// The id of the first cluster in its chain of restores, if it was restored.

@@ -74,6 +74,12 @@ impl DataCopy {
         self.archive.as_ref()?.plan.newest.unreleased_since
     }
 
+    /// A key that it lacks was revoked if it was created before this time.
+    pub(super) fn keys_time(&self) -> Timestamp {
+        let is_behind = self.archive.as_ref().is_some_and(|contents| contents.plan.newest.is_behind);
+        self.unreleased_since().filter(|_| is_behind).unwrap_or(self.time)
+    }
+
     /// The pieces of one of its parts.
     pub fn pieces(&self, part: &BackupPart) -> PieceStream<'_> {
         match &self.archive {

@@ -18,8 +18,7 @@ impl RestoreInput {
         for copy in [&self.base].into_iter().chain(&self.supplement).chain(&self.copies) {
             let Some(part) = &copy.manifest().keys else { continue };
             let rows: Vec<_> = from_pieces(copy.pieces(part)).try_collect().await?;
-            // A cluster on an old snapshot of its disks lacks the later keys, but has not revoked them.
-            keyrings.push((copy.unreleased_since().unwrap_or(copy.time()), keyring_in(&rows).map_err(decode_error)?));
+            keyrings.push((copy.keys_time(), keyring_in(&rows).map_err(decode_error)?));
         }
         let piece = |keyring| RowChunk::from_writes(0, true, &[keyring_write(&keyring)]).into_compressed_bytes();
         Ok((!keyrings.is_empty()).then(|| piece(without_revoked(keyrings))))

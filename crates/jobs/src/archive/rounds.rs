@@ -182,6 +182,7 @@ impl Archiver {
             next.address = Some(self.address_of(&round.archive));
             next.unreleased_since =
                 topology.catch_up().map(|_| topology.restore_source.restored_time.unwrap_or_default());
+            next.is_behind = next.unreleased_since.is_some() && topology.restore_source.is_behind_archive;
         }
         let group_of = |shard| RaftGroup::Shard(shard).number();
         let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();

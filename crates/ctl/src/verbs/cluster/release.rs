@@ -100,8 +100,9 @@ impl ClusterReleaseArgs {
         let mut warnings = old.check(self.yes && !self.force, process_env.now).await;
         if self.yes {
             if let Some(message) = warnings.first().filter(|_| !self.force) {
-                let advice = "if this is a drill, delete this cluster. Otherwise stop the old nodes, and restore again on \
-                              empty disks. With --force, the release stops the old cluster, and lacks its later opt-outs";
+                let advice = "if this is a drill, delete this cluster. Otherwise stop the other cluster, and restore its \
+                              data on empty disks. --force releases this one without the later opt-outs, and marks the \
+                              archive, which stops the cluster that writes it";
                 return Err(CliError::new(CliExit::Refused, message, advice));
             }
             warnings.extend(old.supersede(self.force).await?);
