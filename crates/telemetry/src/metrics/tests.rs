@@ -558,7 +558,7 @@ fn every_family_has_its_name_type_unit_help_and_series() {
     }
     let families = text.lines().filter(|line| line.starts_with("# TYPE baton_")).count();
     assert_eq!(families, FAMILIES.len(), "a family is missing from the table above");
-    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 24);
+    assert_eq!(text.lines().filter(|line| line.starts_with("# UNIT baton_")).count(), 25);
     assert!(text.ends_with("# EOF\n"));
 }
 
