@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_ports::errors::ClusterError;
-use baton_storage::records::has_customers;
+use baton_storage::records::{has_customers, restored_backup_id};
 use baton_worker::customers::LocalCustomers;
 use tokio::time::sleep;
 
@@ -16,9 +16,9 @@ pub async fn record(customers: Arc<LocalCustomers>) -> Result<(), ClusterError> 
     let system = &customers.system;
     while !system.is_in_use() && !system.is_being_restored() {
         for served in customers.led() {
-            let has_customers = served.read(|records| has_customers(records)).await.unwrap_or(false);
-            // A restore is recorded before its first customer arrives.
-            if has_customers && !system.is_being_restored() {
+            // The customers of a restore do not count, even if its client has not announced it.
+            let has_own = served.read(|records| Ok(has_customers(records)? && restored_backup_id(records)?.is_none()));
+            if has_own.await.unwrap_or(false) {
                 return system.record_use_without_documents().await;
             }
         }
