@@ -164,7 +164,7 @@ impl SuppressionList {
             let confirmed = match status {
                 CopyStatus::Current(as_of) => {
                     if next.is_out_of_touch() {
-                        self.system.repeat_archive_check().await;
+                        self.system.repeat_archive_check();
                     }
                     next.as_of = Some(as_of);
                     next.as_of

@@ -75,21 +75,21 @@ impl SystemGroup {
     pub async fn end_archive_check(&self) -> Result<(), ClusterError> {
         if self.topology().archive_check.is_awaited() {
             self.refresh().await.map_err(ClusterError::unavailable)?;
-            self.change_archive_check(|_| ArchiveCheck::Done).await;
+            self.change_archive_check(|_| ArchiveCheck::Done);
         }
         Ok(())
     }
 
     /// Holds decisions and messages from now until the archive has been checked.
-    pub async fn begin_archive_check(&self) {
-        self.change_archive_check(|_| ArchiveCheck::Pending).await;
+    pub fn begin_archive_check(&self) {
+        self.change_archive_check(|_| ArchiveCheck::Pending);
     }
 
     /// Holds messages until a cluster that archives has been checked again.
-    pub(crate) async fn repeat_archive_check(&self) {
+    pub(crate) fn repeat_archive_check(&self) {
         if self.may_archive() {
             let repeat = |check| if check == ArchiveCheck::Done { ArchiveCheck::Repeating } else { check };
-            self.change_archive_check(repeat).await;
+            self.change_archive_check(repeat);
         }
     }
 
@@ -124,15 +124,15 @@ impl SystemGroup {
                     ArchiveCheck::Repeating => ArchiveCheck::Done,
                     other => other,
                 };
-                self.change_archive_check(give_up).await;
+                self.change_archive_check(give_up);
             }
             sleep(POLL_EVERY).await;
         }
         Ok(())
     }
 
-    async fn change_archive_check(&self, change: fn(ArchiveCheck) -> ArchiveCheck) {
-        let _guard = self.refreshing.lock().await;
+    /// It must not wait for a refresh of the topology, because the confirmations call it while theirs are suspended.
+    fn change_archive_check(&self, change: fn(ArchiveCheck) -> ArchiveCheck) {
         self.topology.send_if_modified(|topology| {
             let next = change(topology.archive_check);
             next != topology.archive_check && {

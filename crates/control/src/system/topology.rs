@@ -284,8 +284,10 @@ impl SystemGroup {
     /// Reloads the topology, and notifies subscribers if it has changed.
     pub async fn refresh(&self) -> Result<(), SystemReadError> {
         let _guard = self.refreshing.lock().await;
-        let now = self.read_topology().await?;
+        let mut now = self.read_topology().await?;
         self.topology.send_if_modified(|before| {
+            // It may have changed during the read.
+            now.archive_check = before.archive_check;
             let changed = **before != now;
             if changed {
                 *before = Arc::new(now);

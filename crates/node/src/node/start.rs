@@ -95,7 +95,7 @@ pub(super) async fn start(mut config: Config, mode: BootstrapMode) -> Result<Run
     raft.groups.allow_leading(false);
     let system = system_group::open(&context, &disk, &raft).await?;
     if archive.is_some() {
-        system.begin_archive_check().await;
+        system.begin_archive_check();
     }
     if let Some(certificates) = &context.guard.certificates {
         renew_certificate(certificates, &context.config, &system);
