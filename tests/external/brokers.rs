@@ -45,7 +45,7 @@ impl BrokerFixture {
     }
 
     async fn start_as(cluster_id: Option<String>, nodes: usize, connection: &str, settings: &str) -> Self {
-        let mut config = LocalClusterConfig { cluster_id, ..LocalClusterConfig::new(baton(), nodes) };
+        let mut config = LocalClusterConfig { cluster_id, ..LocalClusterConfig::temporary(baton(), nodes) };
         config.shard_count = 3;
         config.elections = Some(ElectionTimeouts::RELAXED);
         config.every_node.settings =
