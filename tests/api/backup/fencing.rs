@@ -170,7 +170,9 @@ async fn an_unreachable_archive_holds_messages_only_after_all_nodes_were_stopped
         cluster.wait_until_ready(READY_MAX).await.unwrap();
     }
     order("first").await;
-    eventually("the first receipt is sent", async || (sent(&sink) == 1).then_some(())).await;
+    // A message whose outcome is not stored yet would be sent again after the restart.
+    let is_stored = async || caller.try_run("message list --state accepted").await.ok().filter(|it| it.contains("ada"));
+    eventually("the first receipt is sent", is_stored).await;
 
     cluster.stop().await.unwrap();
     cluster.nodes_mut().iter_mut().for_each(|node| node.start().unwrap());
