@@ -17,10 +17,10 @@ impl Archiver {
         let mut audit = ArchiveAudit::default();
         loop {
             let round = self.wait_for_round(|_| true).await?;
-            // If the whole archive is gone, the rounds report that.
+            // If the whole archive is gone, the rounds report that. In a bucket, it then only looks empty.
             let damage = match self.find(&round.archive).await? {
-                Some(archive) => audit.find_damage(&archive, &round).await?,
-                None => None,
+                Some(archive) if archive.newest_number().await? > 0 => audit.find_damage(&archive, &round).await?,
+                _ => None,
             };
             lock(&self.damage).clone_from(&damage);
             let Some(damage) = damage else {
