@@ -71,10 +71,17 @@ impl From<Status> for CliError {
             Some(cause::WINDOW_EXCEEDS_HISTORY) => {
                 "publish that document with a shorter window first, or pass a larger `--history-days`"
             }
+            _ if is_in_topology(&status) => "`baton cluster status` and `baton cluster operations` show what exists",
             _ => advice,
         };
         Self { exit, message: status.message().to_owned(), details: details(&status), advice: advice.to_owned() }
     }
+}
+
+/// Whether the error concerns a node, a shard or an operation.
+fn is_in_topology(status: &Status) -> bool {
+    let resource = status.get_details_resource_info();
+    resource.is_some_and(|resource| matches!(&*resource.resource_type, "node" | "shard" | "operation"))
 }
 
 /// Maps a gRPC status code to an exit code and advice for the user.

@@ -118,6 +118,32 @@ pub enum ClusterError {
         /// Why, and what to do instead.
         reason: String,
     },
+    /// A node, shard or operation does not exist.
+    #[error("{kind} {id} does not exist")]
+    NotFound {
+        /// `node`, `shard` or `operation`.
+        kind: &'static str,
+        /// Its id.
+        id: u64,
+    },
+    /// An operation that has already started is in the way.
+    #[error("{reason}")]
+    AlreadyStarted {
+        /// Which operation, and what to do instead.
+        reason: String,
+    },
+    /// The operation will be allowed once the cluster has finished something, or its nodes are back.
+    #[error("{reason}")]
+    NotYet {
+        /// What to wait for.
+        reason: String,
+    },
+    /// A plan no longer fits the cluster.
+    #[error("the cluster has changed since plan {version} was made: create a new plan")]
+    PlanOutdated {
+        /// The plan.
+        version: u64,
+    },
     /// The settings cannot have these values.
     #[error("{reason}")]
     Setting {
@@ -138,6 +164,11 @@ impl ClusterError {
     /// Creates [`Self::Refused`].
     pub fn refused(reason: impl Display) -> Self {
         Self::Refused { reason: format!("{reason}") }
+    }
+
+    /// Creates [`Self::NotYet`].
+    pub fn not_yet(reason: impl Display) -> Self {
+        Self::NotYet { reason: format!("{reason}") }
     }
 
     /// Creates [`Self::Unavailable`].

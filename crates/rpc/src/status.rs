@@ -24,7 +24,7 @@ use crate::server::json::JsonRequestError;
 /// The `domain` of every `ErrorInfo`.
 const DOMAIN: &str = "baton";
 
-/// The reason that tells a calling node that it was removed from the cluster.
+/// The reason that tells a calling node that it was removed from the cluster, or a client that this node was.
 pub(crate) const NODE_REMOVED: &str = "NODE_REMOVED";
 
 const MERGED: &str = "MERGED";
@@ -169,13 +169,8 @@ fn classify(error: &RpcError) -> (Code, &'static str, Detail) {
         RpcError::Definitions(DefinitionsError::Unavailable { .. }) => {
             (Code::Unavailable, "DEFINITIONS_UNAVAILABLE", retry(RETRY_AFTER))
         }
-        RpcError::Cluster(ClusterError::Refused { reason } | ClusterError::Setting { reason, .. })
-        | RpcError::Shard(QueryError::FailedPrecondition { reason }) => {
-            (Code::FailedPrecondition, "CLUSTER_STATE", Detail::Precondition { description: reason.clone() })
-        }
-        RpcError::Cluster(ClusterError::Unavailable { .. }) => {
-            (Code::Unavailable, "CLUSTER_UNAVAILABLE", retry(RETRY_AFTER))
-        }
+        RpcError::Cluster(error) => classify_cluster(error),
+        RpcError::Shard(QueryError::FailedPrecondition { reason }) => cluster_state(reason),
         RpcError::Feed(_) => (Code::FailedPrecondition, "FEED_INTERRUPTED", Detail::None),
         RpcError::Json(error) => classify_json(error),
         RpcError::Membership(error) => classify_membership(error),
@@ -187,6 +182,23 @@ fn classify(error: &RpcError) -> (Code, &'static str, Detail) {
         RpcError::InboxKey(InboxKeyError::StaleKeyList) => classify_access(&AccessError::StaleKeyring),
         RpcError::Peer(error) => classify_peer(error),
     }
+}
+
+fn classify_cluster(error: &ClusterError) -> (Code, &'static str, Detail) {
+    match error {
+        ClusterError::Refused { reason } | ClusterError::Setting { reason, .. } => cluster_state(reason),
+        ClusterError::NotFound { kind, id } => (Code::NotFound, "NOT_FOUND", resource_detail(kind, &id.to_string())),
+        ClusterError::AlreadyStarted { .. } => (Code::AlreadyExists, "ALREADY_STARTED", Detail::None),
+        ClusterError::NotYet { .. } => (Code::FailedPrecondition, "NOT_YET", Detail::Retry { after: RETRY_AFTER }),
+        ClusterError::PlanOutdated { .. } => (Code::FailedPrecondition, "PLAN_OUTDATED", Detail::None),
+        ClusterError::Unavailable { .. } => {
+            (Code::Unavailable, "CLUSTER_UNAVAILABLE", Detail::Retry { after: RETRY_AFTER })
+        }
+    }
+}
+
+fn cluster_state(reason: &str) -> (Code, &'static str, Detail) {
+    (Code::FailedPrecondition, "CLUSTER_STATE", Detail::Precondition { description: reason.to_owned() })
 }
 
 fn classify_json(error: &JsonRequestError) -> (Code, &'static str, Detail) {
