@@ -1,4 +1,4 @@
-//! Reads and decompresses request bodies, with limits on size and time, and one memory budget for all of them.
+//! Reads and decompresses request bodies, with limits on size and time, and within the memory budget of their port.
 
 use std::io::Read;
 use std::time::Duration;
@@ -7,32 +7,29 @@ use axum::body::{Body, Bytes};
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_LENGTH};
 use baton_model::access::AccessError;
+use baton_net::{RequestBudget, Reservation};
 use baton_wire::segment::CALL_BYTES_MAX;
 use flate2::read::MultiGzDecoder;
 use futures::StreamExt;
-use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
 use crate::response::IngressError;
-
-/// The memory that all requests in flight may use beyond the size of one event each. Further batches must retry, so
-/// single events and small batches never wait for large ones.
-const BUDGET_BYTES: usize = 32 * 1024 * 1024;
 
 /// How long a body may take to arrive. Together with the wait for the shards, this is below the connection's request
 /// timeout.
 const READ_MAX: Duration = Duration::from_secs(20);
 
-/// The memory and the time that bodies may take.
+/// The memory and the time that bodies may take. Clones share the memory.
+#[derive(Clone)]
 pub(crate) struct BodyBudget {
-    bytes: Semaphore,
+    bytes: RequestBudget,
     read_max: Duration,
 }
 
 /// One request's share of the budget.
-pub(crate) struct BodyReservation<'b> {
-    budget: &'b BodyBudget,
-    bytes: SemaphorePermit<'b>,
+pub(crate) struct BodyReservation {
+    bytes: Reservation,
+    read_max: Duration,
 }
 
 /// A completely received body.
@@ -44,16 +41,16 @@ pub(crate) struct ReceivedBody {
 
 impl BodyBudget {
     pub(crate) fn new(request_max: Duration) -> Self {
-        Self { bytes: Semaphore::new(BUDGET_BYTES), read_max: request_max.min(READ_MAX) }
+        Self { bytes: RequestBudget::default(), read_max: request_max.min(READ_MAX) }
     }
 
     /// Returns an empty reservation for a new request.
-    pub(crate) fn reserve(&self) -> BodyReservation<'_> {
-        BodyReservation { budget: self, bytes: self.bytes.try_acquire_many(0).expect("the semaphore is never closed") }
+    pub(crate) fn reserve(&self) -> BodyReservation {
+        BodyReservation { bytes: self.bytes.reserve(), read_max: self.read_max }
     }
 }
 
-impl BodyReservation<'_> {
+impl BodyReservation {
     /// Reads a body of at most `bytes_max`, both before and after decompression. Only received bytes are reserved, so a
     /// slow sender uses little of the budget.
     pub(crate) async fn read(
@@ -72,8 +69,7 @@ impl BodyReservation<'_> {
         {
             return Err(IngressError::TooLarge(bytes_max));
         }
-        let arrived =
-            timeout(self.budget.read_max, self.receive(body, bytes_max)).await.map_err(|_| AccessError::Slow)??;
+        let arrived = timeout(self.read_max, self.receive(body, bytes_max)).await.map_err(|_| AccessError::Slow)??;
         if !is_packed {
             return Ok(ReceivedBody { decompressed: arrived.into(), compressed: None });
         }
@@ -82,12 +78,10 @@ impl BodyReservation<'_> {
         Ok(ReceivedBody { decompressed: decompressed.into(), compressed: Some(arrived.into()) })
     }
 
-    /// Grows the reservation to cover a request of `bytes`.
+    /// Grows the reservation to cover a request of `bytes`. Anyone can send to this port, so the size of one event is
+    /// free: strangers then cannot keep out an unsubscribe, and the limit on connections bounds that memory.
     pub(crate) fn grow_to(&mut self, bytes: usize) -> Result<(), IngressError> {
-        let more = bytes.saturating_sub(CALL_BYTES_MAX + self.bytes.num_permits());
-        let more = u32::try_from(more).ok().and_then(|more| self.budget.bytes.try_acquire_many(more).ok());
-        self.bytes.merge(more.ok_or(IngressError::Memory)?);
-        Ok(())
+        self.bytes.grow_to(bytes.saturating_sub(CALL_BYTES_MAX)).ok_or(IngressError::Memory)
     }
 
     async fn receive(&mut self, body: Body, bytes_max: usize) -> Result<Vec<u8>, IngressError> {
@@ -113,20 +107,4 @@ fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, IngressErr
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn when_large_bodies_hold_the_budget_small_ones_are_read() {
-        let budget = BodyBudget::new(READ_MAX);
-        let headers = HeaderMap::new();
-        let read =
-            async |bytes: usize| budget.reserve().read(&headers, Body::from("x".repeat(bytes)), usize::MAX).await;
-        let mut large = budget.reserve();
-        large.grow_to(CALL_BYTES_MAX + BUDGET_BYTES).unwrap();
-        assert!(matches!(read(CALL_BYTES_MAX + 1).await, Err(IngressError::Memory)));
-        assert_eq!(read(CALL_BYTES_MAX).await.unwrap().decompressed.len(), CALL_BYTES_MAX);
-        drop(large);
-        assert!(read(CALL_BYTES_MAX + 1).await.is_ok());
-    }
-}
+mod tests;

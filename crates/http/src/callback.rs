@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::Bytes;
@@ -49,14 +48,13 @@ pub(crate) struct CallbackApi {
 }
 
 impl CallbackApi {
-    /// `request_max` is the time for a body to arrive.
     pub(crate) fn new(
         gatekeeper: Arc<dyn Gatekeeper>,
         callbacks: Arc<dyn CallbackReceiver>,
         url: Option<String>,
-        request_max: Duration,
+        budget: BodyBudget,
     ) -> Self {
-        Self { gatekeeper, callbacks, url, budget: BodyBudget::new(request_max) }
+        Self { gatekeeper, callbacks, url, budget }
     }
 
     /// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.

@@ -109,7 +109,8 @@ pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
         | AccessError::Origin(_)
         | AccessError::ConsumerKey(..)
         | AccessError::SecretInPage(_) => StatusCode::FORBIDDEN,
-        AccessError::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
+        AccessError::Rate { .. } | AccessError::Memory => StatusCode::TOO_MANY_REQUESTS,
+        AccessError::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
         AccessError::Slow => StatusCode::REQUEST_TIMEOUT,
         AccessError::StaleKeyring
         | AccessError::AwaitingRestore

@@ -41,15 +41,14 @@ struct InboxApi {
     permits: Semaphore,
 }
 
-/// Returns the routes, both with and without the prefix `path`. `request_max` is the time for a body to arrive.
+/// Returns the routes, both with and without the prefix `path`.
 pub(crate) fn router(
     calls: Arc<dyn InboxCalls>,
     preferences: Arc<dyn PreferenceService>,
     path: &str,
-    request_max: Duration,
+    budget: BodyBudget,
 ) -> Router {
-    let api =
-        InboxApi { calls, preferences, budget: BodyBudget::new(request_max), permits: Semaphore::new(REQUESTS_MAX) };
+    let api = InboxApi { calls, preferences, budget, permits: Semaphore::new(REQUESTS_MAX) };
     let cors = CorsLayer::new()
         .allow_origin(Any)
         .allow_methods([Method::GET, Method::POST])

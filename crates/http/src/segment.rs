@@ -55,14 +55,13 @@ pub(crate) struct SegmentApi {
 }
 
 impl SegmentApi {
-    /// `request_max` is the time for a body to arrive.
     pub(crate) fn new(
         gatekeeper: Arc<dyn Gatekeeper>,
         intake: Arc<dyn AnalyticsIntake>,
         url: Option<String>,
-        request_max: Duration,
+        budget: BodyBudget,
     ) -> Self {
-        Self { gatekeeper, intake, url, budget: BodyBudget::new(request_max) }
+        Self { gatekeeper, intake, url, budget }
     }
 
     /// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.
@@ -181,7 +180,7 @@ async fn settings(
 /// The calls of a request as events, if there is memory for them.
 fn parse_calls(
     request: &segment::Request<'_>,
-    reservation: &mut BodyReservation<'_>,
+    reservation: &mut BodyReservation,
     has_visitors: bool,
 ) -> Result<Vec<Result<PostedEvent, InvalidCall>>, IngressError> {
     reservation.grow_to(request.bytes())?;

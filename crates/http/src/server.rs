@@ -21,6 +21,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use crate::body::BodyBudget;
 use crate::callback::CallbackApi;
 use crate::connections::{BoundedListener, CONNECTIONS_MAX, PUBLIC_CONNECTIONS_MAX};
 use crate::guard::{CallerOrigin, HttpAccess, guard, restore_gate, with_origin};
@@ -102,21 +103,22 @@ impl HttpServer {
             webhooks,
             callbacks,
         } = public;
+        let budget = BodyBudget::new(request_max);
         let callbacks =
-            CallbackApi::new(Arc::clone(&access.gatekeeper), callbacks, url.clone(), request_max).router(&path);
+            CallbackApi::new(Arc::clone(&access.gatekeeper), callbacks, url.clone(), budget.clone()).router(&path);
         let webhooks =
-            WebhookApi::new(Arc::clone(&access.gatekeeper), webhooks, url.clone(), request_max).router(&path);
+            WebhookApi::new(Arc::clone(&access.gatekeeper), webhooks, url.clone(), budget.clone()).router(&path);
         let paths = PathNormaliser {
             gatekeeper: Arc::clone(&access.gatekeeper),
             intake: Arc::clone(&intake),
             prefix: path.clone(),
         };
-        let events = SegmentApi::new(Arc::clone(&access.gatekeeper), intake, url, request_max)
+        let events = SegmentApi::new(Arc::clone(&access.gatekeeper), intake, url, budget.clone())
             .router(&path)
             .merge(webhooks)
             .merge(callbacks)
             .merge(track::router(tracker, &path))
-            .merge(inbox::router(inboxes, Arc::clone(&preferences), &path, request_max));
+            .merge(inbox::router(inboxes, Arc::clone(&preferences), &path, budget));
         let gate = from_fn_with_state(Arc::clone(&access.gatekeeper), restore_gate);
         let router = paths.wrap(events.merge(public::router(preferences, surveys, &path))).layer(gate);
         Self::bind_router(address, access, router, PUBLIC_CONNECTIONS_MAX)

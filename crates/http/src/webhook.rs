@@ -10,7 +10,6 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{ConnectInfo, Path, Request, State};
@@ -50,14 +49,13 @@ pub(crate) struct WebhookApi {
 }
 
 impl WebhookApi {
-    /// `request_max` is the time for a body to arrive.
     pub(crate) fn new(
         gatekeeper: Arc<dyn Gatekeeper>,
         webhooks: Arc<dyn SourceWebhooks>,
         url: Option<String>,
-        request_max: Duration,
+        budget: BodyBudget,
     ) -> Self {
-        Self { gatekeeper, webhooks, url, budget: BodyBudget::new(request_max) }
+        Self { gatekeeper, webhooks, url, budget }
     }
 
     /// Returns the routes, both with and without the prefix `path`, because a proxy may keep or strip it.

@@ -10,8 +10,11 @@
 //! certificate. [`CertificateAuthority`] is a certificate authority that issues node certificates. Without files, a
 //! node issues its own from a [`CertificateRequest`].
 //!
+//! The requests on a port share a [`RequestBudget`] of memory.
+//!
 //! This crate must not make authorisation decisions.
 
+mod budget;
 mod ca;
 mod certificates;
 mod connection;
@@ -21,6 +24,7 @@ mod managed;
 mod pem;
 mod socket;
 
+pub use budget::{RequestBudget, Reservation};
 pub use ca::{CertificateAuthority, IssueError, IssuedCertificate};
 pub use certificates::{CertificateChain, CertificateFiles, NodeCertificates, PortProtocol, host_of};
 pub use connection::{CheckedConnection, ConnectionOrigin, ConnectionVerdict};

@@ -82,6 +82,7 @@ impl pb::event_service_server::EventService for EventService {
     ) -> Result<Response<Self::IngestStreamStream>, Status> {
         let admitted = request.extensions().get::<Arc<AdmittedCall>>().cloned();
         let headers = request.metadata().clone().into_headers();
+        let memory = admitted.as_ref().map(|admitted| Arc::clone(&admitted.memory));
         let requests = request.into_inner().then(move |request| {
             let admitted = admitted.clone();
             async move {
@@ -99,6 +100,6 @@ impl pb::event_service_server::EventService for EventService {
             stream::RESULT_TIMEOUT,
             headers,
         );
-        Ok(Response::new(session.responses().boxed()))
+        Ok(Response::new(session.charged_to(memory).responses().boxed()))
     }
 }

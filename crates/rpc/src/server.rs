@@ -2,6 +2,7 @@
 
 pub mod admitted_call;
 pub mod bootstrap;
+pub(crate) mod budget;
 pub(crate) mod guard;
 mod in_process;
 pub(crate) mod json;

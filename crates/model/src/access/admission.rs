@@ -154,6 +154,12 @@ pub enum AccessError {
     /// The node has reached its stream limit.
     #[error("this node has reached its stream limit (limits.streams_max): reuse streams, or try another node")]
     Streams,
+    /// The requests in flight have taken the port's memory budget.
+    #[error("this node has too many requests in flight: try again later, or try another node")]
+    Memory,
+    /// A request that needs no API key is larger than any such method needs.
+    #[error("the request is too large for this method")]
+    TooLarge,
     /// The request did not arrive in time.
     #[error("the request did not arrive within limits.request_seconds")]
     Slow,
@@ -265,6 +271,8 @@ impl AccessError {
             Self::Rate { .. } => "rate",
             Self::Connections => "connections",
             Self::Streams => "streams",
+            Self::Memory => "memory",
+            Self::TooLarge => "too_large",
             Self::Slow => "slow",
         }
     }

@@ -31,6 +31,7 @@ use super::router::{BatchResults, EventRouter};
 use crate::deadline::CallDeadline;
 use crate::observer::RpcObserver;
 use crate::request::{RequestError, check_workspace, invalid_field};
+use crate::server::budget::CallMemory;
 use crate::status::RpcError;
 
 /// The most unacknowledged events per stream. Two batches let the next one fill while one is in flight. If a client
@@ -64,6 +65,10 @@ pub(super) struct IngestSession {
     call: Option<RouterCall>,
     /// Customers whose events are refused until the client resends an earlier event of theirs.
     blocked: BlockedCustomers,
+    /// The memory of the requests whose events are not all acknowledged.
+    memory: Option<Arc<CallMemory>>,
+    /// The sequence number with which each of those requests ends.
+    request_ends: VecDeque<u64>,
 }
 
 /// The lifecycle of a stream.
@@ -130,7 +135,14 @@ impl IngestSession {
             waiting: VecDeque::new(),
             call: None,
             blocked: BlockedCustomers::default(),
+            memory: None,
+            request_ends: VecDeque::new(),
         }
+    }
+
+    /// Makes the session return the memory of each request once its events are acknowledged.
+    pub(super) fn charged_to(self, memory: Option<Arc<CallMemory>>) -> Self {
+        Self { memory, ..self }
     }
 
     /// Returns the response stream, which ends once the session is closed and every received event is acknowledged.
@@ -202,6 +214,9 @@ impl IngestSession {
             return Err(invalid_field("events", message));
         }
         self.received = received;
+        self.request_ends.push_back(received);
+        // A request may have no events.
+        self.release_acknowledged();
         let deadline = CallDeadline::after(self.result_timeout);
         let has_visitors = self.router.local.has_visitors();
         let events = request.events.into_iter().map(|event| batch::parse(event, has_visitors));
@@ -284,8 +299,17 @@ impl IngestSession {
         }
         self.acknowledged += results.len() as u64;
         debug_assert!(self.acknowledged <= self.received, "only received events are acknowledged");
+        self.release_acknowledged();
         let acknowledged_sequence = self.acknowledged;
         pb::IngestStreamResponse { acknowledged_sequence, not_accepted, credits: CREDITS, hints, warned }
+    }
+
+    fn release_acknowledged(&mut self) {
+        while self.request_ends.pop_front_if(|end| *end <= self.acknowledged).is_some() {
+            if let Some(memory) = &self.memory {
+                memory.release_oldest();
+            }
+        }
     }
 
     /// Stops reading requests. The stream ends with `end` once every received event is acknowledged.

@@ -17,6 +17,7 @@ use tonic::body::Body;
 use tonic::codegen::Bytes;
 use tonic::codegen::http::HeaderMap;
 
+use super::budget::CallMemory;
 use crate::status::RpcError;
 
 /// How often an open call's access is rechecked. Including its replication to this node, a revocation takes effect
@@ -33,6 +34,8 @@ pub struct AdmittedCall {
     pub principal: Principal,
     /// How long the request of a unary call may take to arrive.
     pub(super) request_timeout: Duration,
+    /// The call's part of the port's memory budget.
+    pub(crate) memory: Arc<CallMemory>,
     /// Counts a streaming call against the limit on open streams, until it is dropped.
     pub(super) _stream_permit: Option<OwnedSemaphorePermit>,
 }

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use baton_model::access::{AccessError, AccessRequirement, CallerTransport, Principal, Role};
-use baton_net::{ConnectionOrigin, IncomingConnections};
+use baton_net::{ConnectionOrigin, IncomingConnections, RequestBudget};
 use baton_ports::gatekeeper::{FAILURE_DELAY, IncomingCall};
 
 use baton_wire::methods;
@@ -23,6 +23,7 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 
 use super::admitted_call::AdmittedCall;
+use super::budget::CallMemory;
 use super::json::{self, JsonRoute};
 use super::shutdown::GracefulShutdown;
 use super::{RpcServerError, ServerOptions};
@@ -32,6 +33,9 @@ use crate::status::RpcError;
 /// The limits of a request to join, which has a token and two addresses.
 const JOIN_BYTES_MAX: usize = 4 << 10;
 const JOIN_ARRIVAL_MAX: Duration = Duration::from_secs(5);
+
+/// The calls that another node forwards for its clients.
+const CLIENT_API_PREFIX: &str = "/baton.v1.";
 
 /// The admission rules of a port, which depend on who calls it.
 pub(crate) enum AccessGuard {
@@ -46,6 +50,7 @@ pub(crate) enum AccessGuard {
 pub(super) struct GuardedRoutes {
     guard: Arc<AccessGuard>,
     routes: Routes,
+    budget: RequestBudget,
 }
 
 impl AccessGuard {
@@ -55,7 +60,7 @@ impl AccessGuard {
     }
 
     pub(super) fn wrap(self, routes: Routes) -> GuardedRoutes {
-        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare() }
+        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budget: RequestBudget::default() }
     }
 
     /// Serves `routes` behind this guard until the server shuts down.
@@ -89,6 +94,12 @@ impl Service<Request<Body>> for GuardedRoutes {
             AccessGuard::Peers(admission) => {
                 return match admission.check(origin, request.uri().path(), request.headers()) {
                     Ok(()) if request.uri().path() == JOIN_PATH => Box::pin(call_join(self.routes.clone(), request)),
+                    // Raft and the other calls between nodes limit themselves, and must not wait behind clients.
+                    Ok(()) if request.uri().path().starts_with(CLIENT_API_PREFIX) => {
+                        let memory = CallMemory::new(&self.budget, Arc::clone(&admission.gatekeeper), false);
+                        let response = self.routes.call(request.map(|body| memory.charge(body)));
+                        Box::pin(response.inspect(move |_| drop(memory)))
+                    }
                     Ok(()) => Box::pin(self.routes.call(request)),
                     Err(refusal) => Box::pin(ready(Ok(Status::from(RpcError::from(refusal)).into_http()))),
                 };
@@ -99,13 +110,13 @@ impl Service<Request<Body>> for GuardedRoutes {
             Ok(json_route) => json_route,
             Err(error) => return Box::pin(ready(Ok(json::refusal_response(error)))),
         };
-        let admitted = admit(options, streams, origin, &request).map(Arc::new);
+        let admitted = admit(options, streams, &self.budget, origin, &request).map(Arc::new);
         if admitted.as_ref().is_ok_and(|call| hides_links(call.incoming.method.requirement)) {
             request.extensions_mut().insert(options.links.clone());
         }
         match (admitted, json_route) {
             (Ok(call), None) => {
-                let request = request.map(|body| call.watch_request(body));
+                let request = request.map(|body| call.memory.charge(call.watch_request(body)));
                 Box::pin(call_admitted(&mut self.routes, request, call).map(Ok))
             }
             (Ok(call), Some(json_route)) => Box::pin(json_route.serve(self.routes.clone(), request, call).map(Ok)),
@@ -143,6 +154,7 @@ fn hides_links(requirement: AccessRequirement) -> bool {
 fn admit(
     options: &ServerOptions,
     streams: &Arc<Semaphore>,
+    budget: &RequestBudget,
     origin: &ConnectionOrigin,
     request: &Request<Body>,
 ) -> Result<AdmittedCall, AccessError> {
@@ -177,6 +189,7 @@ fn admit(
     let stream_permit = (uses_capacity && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
     let stream_permit = stream_permit.transpose().map_err(|_| AccessError::Streams)?;
     Ok(AdmittedCall {
+        memory: CallMemory::new(budget, Arc::clone(&gatekeeper), method.requirement == AccessRequirement::Nothing),
         gatekeeper,
         incoming,
         principal,

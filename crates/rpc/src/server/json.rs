@@ -21,15 +21,13 @@ use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 use super::admitted_call::AdmittedCall;
+use super::budget::PREFIX_BYTES;
 use super::guard::call_admitted;
 use crate::status::RpcError;
 
 const OPENAPI_PATH: &str = "/openapi.json";
 
 const JSON: &str = "application/json";
-
-/// The size of a gRPC message's prefix: a compression flag and the length.
-const FRAME_HEADER_BYTES: usize = 5;
 
 static OPENAPI: LazyLock<Bytes> = LazyLock::new(|| format!("{:#}\n", openapi()).into());
 
@@ -128,13 +126,19 @@ async fn to_grpc_request(
     if header(CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
         return Err(refuse(JsonRequestError::Compressed));
     }
-    if header(CONTENT_LENGTH)
-        .and_then(|length| length.parse().ok())
-        .is_some_and(|length: usize| length > REQUEST_BYTES_MAX)
-    {
+    let length = header(CONTENT_LENGTH).and_then(|length| length.parse::<usize>().ok());
+    if length.is_some_and(|length| length > REQUEST_BYTES_MAX) {
         return Err(refuse(JsonRequestError::TooLarge));
     }
-    let body = match Limited::new(admitted.watch_request(body), REQUEST_BYTES_MAX).collect().await {
+    // A body without a length is charged as the largest that its caller may send.
+    let length = length.unwrap_or_else(|| admitted.memory.message_bytes_max());
+    let mut body = Limited::new(admitted.watch_request(body), length);
+    if let Err(status) = admitted.memory.reserve(length) {
+        // An HTTP/1 client reads the response only after it has sent its body, and would otherwise see a reset.
+        while let Some(Ok(_)) = body.frame().await {}
+        return Err(Box::new(status_response(&status)));
+    }
+    let body = match body.collect().await {
         Ok(body) => body.to_bytes(),
         Err(error) if error.is::<LengthLimitError>() => return Err(refuse(JsonRequestError::TooLarge)),
         Err(error) => return Err(Box::new(status_response(&Status::from_error(error)))),
@@ -155,7 +159,7 @@ async fn response_to_json(method: &JsonMethod, response: Response<Body>) -> Resu
     if let Some(status) = status.filter(|status| status.code() != Code::Ok) {
         return Err(status);
     }
-    let json = body.to_bytes().get(FRAME_HEADER_BYTES..).and_then(|message| method.answer(message));
+    let json = body.to_bytes().get(PREFIX_BYTES..).and_then(|message| method.answer(message));
     json.map(|json| format!("{json}\n").into()).ok_or_else(|| Status::internal("cannot decode the response"))
 }
 

@@ -1,0 +1,98 @@
+//! The memory that all requests in flight on one port may take together.
+//!
+//! Small requests have a share of their own, so a single event or an unsubscribe never competes with large batches. A
+//! request that does not fit is refused and never queued, because its unread bytes would block the other requests on
+//! its HTTP/2 connection.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// The share of large requests: twelve of the largest. While a request is handled, it takes a few times its size.
+const LARGE_BYTES_MAX: usize = 48 << 20;
+
+/// The share of small requests: about four thousand calls with one event each.
+const SMALL_BYTES_MAX: usize = 32 << 20;
+
+/// The budget of one port. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub struct RequestBudget(Arc<Usage>);
+
+#[derive(Debug, Default)]
+struct Usage {
+    small: AtomicUsize,
+    large: AtomicUsize,
+}
+
+/// One request's part of a budget, which is returned when it is dropped.
+#[derive(Debug)]
+pub struct Reservation {
+    budget: RequestBudget,
+    bytes: usize,
+}
+
+impl RequestBudget {
+    /// The size of the largest small request: an event of the greatest size, with the cost of its call.
+    pub const SMALL_REQUEST_BYTES_MAX: usize = 64 << 10;
+
+    /// Returns an empty reservation.
+    pub fn reserve(&self) -> Reservation {
+        Reservation { budget: self.clone(), bytes: 0 }
+    }
+
+    /// Returns the usage and the limit of the share for a request of this size.
+    fn share(&self, bytes: usize) -> (&AtomicUsize, usize) {
+        if bytes <= Self::SMALL_REQUEST_BYTES_MAX {
+            (&self.0.small, SMALL_BYTES_MAX)
+        } else {
+            (&self.0.large, LARGE_BYTES_MAX)
+        }
+    }
+}
+
+impl Reservation {
+    /// Grows the reservation to cover a request of `bytes`. Returns `false` and changes nothing if that does not fit.
+    #[must_use]
+    pub fn grow_to(&mut self, bytes: usize) -> bool {
+        if bytes <= self.bytes {
+            return true;
+        }
+        let (old_share, _) = self.budget.share(self.bytes);
+        let (share, limit) = self.budget.share(bytes);
+        let kept = if std::ptr::eq(old_share, share) { self.bytes } else { 0 };
+        let grow = |used: usize| used.checked_add(bytes - kept).filter(|used| *used <= limit);
+        if share.try_update(Ordering::Relaxed, Ordering::Relaxed, grow).is_err() {
+            return false;
+        }
+        old_share.fetch_sub(self.bytes - kept, Ordering::Relaxed);
+        self.bytes = bytes;
+        true
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.budget.share(self.bytes).0.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn small_and_large_requests_have_separate_shares_that_return_when_they_end() {
+        const SMALL: usize = RequestBudget::SMALL_REQUEST_BYTES_MAX;
+        let budget = RequestBudget::default();
+        let take = |bytes| {
+            let mut reservation = budget.reserve();
+            reservation.grow_to(bytes).then_some(reservation)
+        };
+        let mut large = take(SMALL).unwrap();
+        assert!(large.grow_to(LARGE_BYTES_MAX) && !large.grow_to(LARGE_BYTES_MAX + 1));
+        assert!(take(SMALL + 1).is_none());
+        let small: Vec<_> = std::iter::from_fn(|| take(SMALL)).collect();
+        assert_eq!(small.len(), SMALL_BYTES_MAX / SMALL);
+        drop((large, small));
+        assert!(take(LARGE_BYTES_MAX).is_some() && take(SMALL).is_some());
+    }
+}
