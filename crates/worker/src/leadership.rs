@@ -33,7 +33,7 @@ use tokio::time::{Instant, sleep};
 
 use self::transfer::transfer;
 use crate::health::clock_agreement::{ClockAgreement, POLL_EVERY, STEADY_AFTER};
-use crate::shards::{ATTEMPT_DRAIN_MAX, LocalShards, ServedShard, wait_for_outcome_queries};
+use crate::shards::{LocalShards, ServedShard, wait_for_outcome_queries};
 
 /// How often a node checks whether a preferred successor can take over one of its shards. This is long compared with an
 /// election, so that leadership does not follow a flapping node.
@@ -45,6 +45,10 @@ const PEER_CALL_MAX: Duration = Duration::from_secs(1);
 /// How long a transfer waits for delivery attempts in flight. No new attempt begins meanwhile. The next leader queries
 /// the outcomes of those that take longer, and a stopping node waits longer.
 const TRANSFER_DRAIN_MAX: Duration = Duration::from_secs(1);
+
+/// How long a stopping node waits for its delivery attempts in flight: somewhat longer than the default timeout of an
+/// HTTP provider, and shorter than supervisors wait before they kill it.
+const SHUTDOWN_DRAIN_MAX: Duration = Duration::from_secs(15);
 
 /// How often a node that is not fit tries again to transfer what it leads.
 const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -158,7 +162,7 @@ impl ShardLeadership {
     /// result is dropped.
     pub async fn step_down_for_shutdown(&self) -> Vec<DeliveryPause> {
         self.wait_for_successors().await;
-        let at_rest = self.drain_attempts(ATTEMPT_DRAIN_MAX).await;
+        let at_rest = self.drain_attempts(SHUTDOWN_DRAIN_MAX).await;
         if at_rest.iter().any(|rest| !rest.all_settled) {
             tracing::warn!("a provider has not responded yet: messages in flight may be sent again");
         }

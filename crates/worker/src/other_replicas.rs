@@ -13,14 +13,12 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use jiff::SignedDuration;
 
-use crate::shards::ATTEMPT_DRAIN_MAX;
-
 /// How long a node may take to report its attempts. The shard's messages wait for the response.
 const PEER_CALL_MAX: Duration = Duration::from_secs(1);
 
-/// How long a node is still queried after its replica has moved away: longer than it waits for its attempts.
-const FORMER_REPLICA_QUERIED_FOR: SignedDuration =
-    SignedDuration::from_secs(2 * ATTEMPT_DRAIN_MAX.as_secs().cast_signed());
+/// How long a node is still queried after the move of its replica has ended. A move waits for the node's attempts,
+/// unless the controller cannot reach it.
+const FORMER_REPLICA_QUERIED_FOR: SignedDuration = SignedDuration::from_secs(30);
 
 /// The other nodes, and the connections to them.
 #[derive(Clone)]

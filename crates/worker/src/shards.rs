@@ -34,9 +34,8 @@ use crate::observer::{ShardObserver, apply_lag};
 /// How often a leader checks for Raft learners that the topology does not assign to its shard.
 const ORPHAN_CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// How long a former leader waits for its delivery attempts in flight: somewhat longer than the providers' default
-/// timeout.
-pub(crate) const ATTEMPT_DRAIN_MAX: Duration = Duration::from_secs(15);
+/// How often a replica that has left this node is checked for delivery attempts in flight.
+const ATTEMPT_CHECK_EVERY: Duration = Duration::from_millis(200);
 
 /// The next leader queries the outcomes of those attempts again within this time.
 const OUTCOME_QUERY_WAIT: Duration = Duration::from_millis(500);
@@ -151,8 +150,12 @@ impl LocalShards {
         loop {
             let now = Arc::clone(&topology.borrow_and_update());
             self.match_topology(&now).await?;
-            if topology.changed().await.is_err() {
-                return Ok(());
+            let has_left = |served: &Arc<ServedShard>| now.has_left(served.shard, self.node, served.group.replica_id());
+            tokio::select! {
+                () = sleep(ATTEMPT_CHECK_EVERY), if self.all().iter().any(has_left) => {}
+                changed = topology.changed() => if changed.is_err() {
+                    return Ok(());
+                },
             }
         }
     }
@@ -242,10 +245,16 @@ impl LocalShards {
     }
 
     /// Stops a replica. Its data is deleted, unless the shard is rebuilt from it.
+    ///
+    /// Does nothing while a delivery attempt is in flight, which only that attempt's own timeout limits. The new leader
+    /// waits for the outcome, and would send the message again without it.
     async fn stop_replica(&self, shard: ShardId, replica: ReplicaId, topology: &Topology) -> Result<(), ReplicaError> {
         if let Some(served) = self.get(shard) {
-            // The new leader may query these attempts, so the shard stays registered until they have finished.
-            let _drained = served.handle.pause_delivery(ATTEMPT_DRAIN_MAX).await;
+            let _pause = served.handle.pause_delivery(Duration::ZERO).await;
+            let attempts = served.handle.unsettled_attempts(Epoch(0)).await.unwrap_or_default();
+            if attempts.iter().any(|attempt| attempt.end.is_none()) {
+                return Ok(());
+            }
             wait_for_outcome_queries(std::slice::from_ref(&served)).await;
             self.served.write().unwrap_or_else(PoisonError::into_inner).remove(&shard);
             served.handle.stop().await;
