@@ -22,6 +22,7 @@ pub mod rebuild;
 mod scan;
 pub mod scrub;
 mod succession;
+pub mod takeover;
 #[cfg(test)]
 pub(crate) mod tests;
 
