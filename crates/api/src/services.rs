@@ -235,7 +235,8 @@ impl NodeApi {
         }
     }
 
-    fn sources(&self, port: PortKind) -> SourceService {
+    /// The service for event sources.
+    pub fn sources(&self, port: PortKind) -> SourceService {
         SourceService {
             customers: Arc::clone(&self.customers),
             definitions: Arc::clone(&self.definitions),

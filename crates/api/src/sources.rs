@@ -33,7 +33,8 @@ use crate::customers::CustomerService;
 /// How long another node may take to report the status of its sources.
 const PEER_CALL_MAX: Duration = Duration::from_secs(2);
 
-pub(crate) struct SourceService {
+/// Reports on event sources.
+pub struct SourceService {
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) definitions: Arc<DefinitionStore>,
     pub(crate) clock: Arc<dyn Clock>,

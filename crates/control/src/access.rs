@@ -183,6 +183,9 @@ impl NodeGatekeeper {
 impl Gatekeeper for NodeGatekeeper {
     fn admit(&self, call: &IncomingCall) -> Result<Principal, AccessError> {
         let refusal = self.restore_refusal();
+        if refusal == Some(AccessError::Removed) && methods::needs_membership(call.method.path) {
+            return Err(AccessError::Removed);
+        }
         if let Some(refusal) = refusal.clone().filter(|_| methods::waits_for_restore(call.method.path)) {
             return Err(refusal);
         }
@@ -227,6 +230,9 @@ impl Gatekeeper for NodeGatekeeper {
     }
 
     fn restore_refusal(&self) -> Option<AccessError> {
+        if self.restore_gate.get()?.is_removed() {
+            return Some(AccessError::Removed);
+        }
         let is_replaced = self.restore_wait()? == RestoreWait::Replaced;
         Some(if is_replaced { AccessError::Replaced } else { AccessError::AwaitingRestore })
     }

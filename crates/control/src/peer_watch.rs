@@ -4,7 +4,7 @@
 //! Peers also report if they cannot connect to this node. A leader would not notice otherwise: Raft runs over the
 //! connections that the leader opens, so it keeps its followers although no call can be forwarded to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -33,6 +33,8 @@ pub struct PeerWatch {
     statuses: Mutex<BTreeMap<NodeId, NodeStatus>>,
     /// When each node last called this one.
     calls: Mutex<BTreeMap<NodeId, MachineTime>>,
+    /// The nodes without a replica or a vote. That one of them is down says nothing about this node's links.
+    idle: Mutex<BTreeSet<NodeId>>,
 }
 
 /// The last observed health of a peer.
@@ -67,7 +69,13 @@ pub struct PeerOutage {
 impl PeerWatch {
     /// Starts without knowledge of any peer.
     pub fn new(clock: Arc<dyn Clock>) -> Arc<Self> {
-        Arc::new(Self { clock, peers: Mutex::default(), statuses: Mutex::default(), calls: Mutex::default() })
+        Arc::new(Self {
+            clock,
+            peers: Mutex::default(),
+            statuses: Mutex::default(),
+            calls: Mutex::default(),
+            idle: Mutex::default(),
+        })
     }
 
     /// Returns a peer's health, or `None` if it has not been polled yet.
@@ -133,8 +141,9 @@ impl PeerWatch {
         }
     }
 
-    /// Forgets the nodes that were removed or replaced.
-    pub fn forget_removed(&self, topology: &Topology) {
+    /// Forgets the nodes that were removed or replaced, and notes which of the others are not `active`.
+    pub fn follow_members(&self, topology: &Topology, active: &BTreeSet<NodeId>) {
+        *lock(&self.idle) = topology.nodes.keys().filter(|node| !active.contains(node)).copied().collect();
         let is_current = |node: &NodeId| topology.current_nodes().any(|current| current.node == *node);
         self.peers().retain(|node, _| is_current(node));
         lock(&self.statuses).retain(|node, _| is_current(node));
@@ -144,7 +153,7 @@ impl PeerWatch {
     /// Returns whether a peer is unreachable although a majority responds. Without a majority, the fault is probably
     /// this node's.
     pub fn cannot_reach(&self, node: NodeId) -> bool {
-        let peers = self.peers();
+        let peers = self.relevant_peers();
         let reached = 1 + peers.values().filter(|peer| peer.outage.is_none()).count();
         2 * reached > 1 + peers.len() && peers.get(&node).is_some_and(|peer| peer.outage.is_some())
     }
@@ -163,8 +172,7 @@ impl PeerWatch {
     /// Returns what the polls show about this node's fitness: its links, and the measurements of its peers.
     pub fn evidence(&self) -> FitnessEvidence {
         let mut evidence = FitnessEvidence::default();
-        let peers = self.peers().clone();
-        for (node, peer) in peers {
+        for (node, peer) in self.relevant_peers() {
             evidence.members.insert(node);
             if let Some(outage) = peer.outage {
                 let has_called_since = lock(&self.calls).get(&node).is_some_and(|at| *at > outage.missed_at);
@@ -179,6 +187,14 @@ impl PeerWatch {
             }
         }
         evidence
+    }
+
+    /// Returns all peers but those that are idle and give no sign of life.
+    fn relevant_peers(&self) -> BTreeMap<NodeId, PeerHealth> {
+        let mut peers = self.peers().clone();
+        let idle = lock(&self.idle).clone();
+        peers.retain(|node, peer| peer.outage.is_none() || !idle.contains(node) || self.is_reached_by(*node));
+        peers
     }
 
     fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerHealth>> {

@@ -9,6 +9,7 @@ pub mod fencing;
 pub mod initialisation;
 pub(crate) mod joining;
 pub mod observing;
+pub mod rebuild;
 pub mod reconcile;
 mod recording;
 mod replicas;
@@ -54,6 +55,8 @@ pub struct SystemGroup {
     refreshing: Mutex<()>,
     /// The lock that serialises writes to the group. Its guard is a `GroupWriter`.
     writer: SoleWriter,
+    /// Held during this node's step of a rebuild, which writes without the writer.
+    rebuilding: Mutex<()>,
     /// The last term in which this node led.
     term: std::sync::Mutex<Option<LeaderTerm>>,
     /// Whether a peer has reported that this node was removed. A node that was down never replicates its own removal.
@@ -103,6 +106,7 @@ impl SystemGroup {
             topology,
             refreshing: Mutex::new(()),
             writer,
+            rebuilding: Mutex::new(()),
             term,
             removed: AtomicBool::new(false),
             audited_exports: std::sync::Mutex::default(),
@@ -127,7 +131,9 @@ impl SystemGroup {
     /// Records that this node was removed from the cluster.
     pub fn mark_removed(&self) {
         if !self.removed.swap(true, Ordering::Relaxed) {
-            tracing::error!("this node was removed from the cluster: stop it");
+            tracing::error!(
+                "this node was removed from the cluster: stop it. To add it again, start it with an empty `storage.dir`"
+            );
         }
     }
 

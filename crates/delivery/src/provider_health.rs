@@ -10,6 +10,7 @@ use baton_control::rule_health::FailingRules;
 use baton_control::suppression::SuppressionList;
 use baton_model::redaction::redact_provider_response;
 use baton_model::text_id::ChannelId;
+use baton_placement::fitness::ProviderRun;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_providers::ProviderCourier;
 use baton_telemetry::{Metrics, ProviderGauges};
@@ -24,6 +25,10 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The minimum time between two log lines about the same failing provider.
 const LOG_INTERVAL: Duration = Duration::from_mins(1);
+
+/// Older failures no longer count against this node's fitness. A node that has given up its shards sends nothing, so it
+/// must lead again to learn whether the provider works.
+const FAILURE_AGE_MAX: Duration = Duration::from_mins(1);
 
 /// Appended to the response of a provider that rejects the account.
 const PAUSED_SUFFIX: &str = " (paused until the account is fixed)";
@@ -101,11 +106,31 @@ impl ProviderHealth {
         failing.collect()
     }
 
+    /// Returns the latest run of failures or successes at each provider.
+    fn runs(&self) -> BTreeMap<String, ProviderRun> {
+        let now = self.clock.wall_now();
+        let machine_now = self.clock.machine_now();
+        let at = |at: MachineTime| now.checked_sub(machine_now.since(at)).unwrap_or(now);
+        let run = |is_failing, (first, last)| ProviderRun { is_failing, first: at(first), last: at(last) };
+        let activity = self.courier.activity();
+        let working =
+            activity.filter_map(|(name, _, activity)| Some((name.to_owned(), run(false, activity.successes?))));
+        let failing = self.courier.failing().into_iter().filter(|(_, it)| machine_now.since(it.last) < FAILURE_AGE_MAX);
+        working.chain(failing.map(|(name, it)| (name, run(true, (it.since, it.last))))).collect()
+    }
+
     /// Updates the metrics and logs failing providers until the node stops. A node that leads no shards sends nothing,
-    /// and so cannot learn that a provider works again. It therefore reports none as failing.
-    pub async fn run_reporter(self: Arc<Self>, list: Arc<SuppressionList>, leads_shards: impl Fn() -> bool) {
+    /// and so cannot learn that a provider works again. It therefore reports none as failing. `report_runs` gets
+    /// the evidence for this node's fitness.
+    pub async fn run_reporter(
+        self: Arc<Self>,
+        list: Arc<SuppressionList>,
+        leads_shards: impl Fn() -> bool,
+        report_runs: impl Fn(BTreeMap<String, ProviderRun>),
+    ) {
         let mut throttle = LogThrottle::default();
         loop {
+            report_runs(self.runs());
             let mut failing = self.failing();
             failing.retain(|failing| failing.waiting > 0 || leads_shards());
             self.update_metrics(&failing);

@@ -115,6 +115,7 @@ pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
         AccessError::StaleKeyring
         | AccessError::AwaitingRestore
         | AccessError::Replaced
+        | AccessError::Removed
         | AccessError::Connections
         | AccessError::Streams => StatusCode::SERVICE_UNAVAILABLE,
     }

@@ -6,10 +6,12 @@ mod balancer;
 mod catch_up;
 pub mod check;
 pub mod diagnostics;
+mod health;
 mod jobs;
 mod join_token;
 mod kill_switches;
 pub mod merge;
+mod nodes;
 mod placement;
 pub(crate) mod plans;
 mod rebuild;
@@ -19,10 +21,12 @@ mod settings;
 mod split;
 pub mod test_clock;
 pub mod view;
+mod watch;
 
 use std::sync::Arc;
 
 use baton_api::events::warnings::EventWarnings;
+use baton_api::sources::SourceService;
 use baton_config::Config;
 use baton_control::access::NodeGatekeeper;
 use baton_control::clock::TestClock;
@@ -60,9 +64,11 @@ use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::health::vitals::NodeVitals;
 use baton_worker::shards::LocalShards;
+use futures::stream::BoxStream;
 use tonic::{Request, Response, Status};
 
-use self::placement::{NodeDutyChange, operation_to_pb, operations_to_pb, parse_node};
+use self::placement::{operation_to_pb, parse_node};
+use crate::journeys::JourneyService;
 
 pub(crate) struct ClusterService {
     pub(crate) system: Arc<SystemGroup>,
@@ -91,16 +97,34 @@ pub(crate) struct ClusterService {
     pub(crate) config: Arc<Config>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) forwarder: Forwarder,
+    pub(crate) sources: SourceService,
+    pub(crate) journeys: JourneyService,
+    /// Becomes true when the server shuts down.
+    pub(crate) shutdown: tokio::sync::watch::Receiver<bool>,
 }
 
 #[baton_macros::grpc_service]
 impl pb::cluster_service_server::ClusterService for ClusterService {
+    type WatchClusterStream = BoxStream<'static, Result<pb::ClusterUpdate, Status>>;
+
     async fn get_cluster(&self, request: Request<pb::GetClusterRequest>) -> Result<Response<pb::Cluster>, Status> {
         let may_read = AdmittedCall::key_without_read(&request).is_none();
         let cluster = self
             .view(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map_err(RpcError::from)?)
             .await?;
         Ok(Response::new(if may_read { cluster } else { view::routes_only(cluster) }))
+    }
+
+    async fn get_health(&self, request: Request<pb::GetHealthRequest>) -> Result<Response<pb::Health>, Status> {
+        grpc_response(async { self.health(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?).await })
+            .await
+    }
+
+    async fn watch_cluster(
+        &self,
+        _request: Request<pb::WatchClusterRequest>,
+    ) -> Result<Response<BoxStream<'static, Result<pb::ClusterUpdate, Status>>>, Status> {
+        Ok(Response::new(watch::updates(Arc::clone(&self.system), self.shutdown.clone())))
     }
 
     async fn check(&self, request: Request<pb::CheckRequest>) -> Result<Response<pb::CheckResponse>, Status> {
@@ -155,14 +179,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::ApplyPlanRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
-        let here = async |pb::ApplyPlanRequest { version, .. }| {
-            let call = AuditedCall::new("apply-plan", by);
-            Ok(operations_to_pb(
-                self.system
-                    .administer(call, |placing| placing.apply_plan(version, self.plans.get(version), by.as_str()))
-                    .await?,
-            ))
-        };
+        let here = |request: pb::ApplyPlanRequest| self.apply_plan_here(request.version, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::apply_plan)).await
     }
 
@@ -171,9 +188,15 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::MoveReplicaRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Operation>, Status> {
-        let here = async |pb::MoveReplicaRequest { shard, from, to, .. }| {
+        let here = async |pb::MoveReplicaRequest { shard, from, to, force, .. }| {
             let from = (from != 0).then_some(NodeId(from));
-            let request = MoveRequest { shard: ShardId(shard), from, to: parse_node("to", to)?, by: by.to_string() };
+            let request = MoveRequest {
+                shard: ShardId(shard),
+                from,
+                to: parse_node("to", to)?,
+                is_forced: force,
+                by: by.to_string(),
+            };
             let call = AuditedCall::new("move", by);
             Ok(operation_to_pb(self.system.administer(call, |placing| placing.begin_move(&request)).await?))
         };
@@ -256,10 +279,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::SetMaintenanceRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
-        let here = async |request: pb::SetMaintenanceRequest| {
-            let duty = if request.on { NodeDutyChange::EnterMaintenance } else { NodeDutyChange::LeaveMaintenance };
-            self.set_duty(request.node, duty, by, request.reason, false).await
-        };
+        let here = |request| self.set_maintenance_here(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_maintenance)).await
     }
 
@@ -268,10 +288,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::DecommissionRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
-        let here = async |request: pb::DecommissionRequest| {
-            let pb::DecommissionRequest { node, reason, dry_run, .. } = request;
-            self.set_duty(node, NodeDutyChange::Decommission, by, reason, dry_run).await
-        };
+        let here = |request| self.decommission_here(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::decommission)).await
     }
 
@@ -280,9 +297,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::RecommissionRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
-        let here = async |request: pb::RecommissionRequest| {
-            self.set_duty(request.node, NodeDutyChange::Recommission, by, String::new(), false).await
-        };
+        let here = |request: pb::RecommissionRequest| self.recommission_here(request.node, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::recommission)).await
     }
 
@@ -291,9 +306,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::RemoveNodeRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
-        let here = async |request: pb::RemoveNodeRequest| {
-            self.set_duty(request.node, NodeDutyChange::Remove, by, String::new(), false).await
-        };
+        let here = |request: pb::RemoveNodeRequest| self.remove_here(request.node, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::remove_node)).await
     }
 
@@ -323,6 +336,10 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::SetThrottlesRequest>,
         by: &AuditActor,
     ) -> Result<Response<pb::Balancer>, Status> {
+        // The controller may run a release that would ignore these.
+        if request.get_ref().removal_grace_ms.or(request.get_ref().split_above_mib).is_some() {
+            self.system.check_format(DataFormat::UNATTENDED).map_err(RpcError::from)?;
+        }
         let here =
             async |request: pb::SetThrottlesRequest| self.set_balancer(by, balancer::parse_throttles(&request)?).await;
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_throttles)).await
@@ -389,6 +406,15 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::ShardRebuild>, Status> {
         let here = |request| self.rebuild_here(request, by);
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::rebuild_shard)).await
+    }
+
+    async fn rebuild_system(
+        &self,
+        request: Request<pb::RebuildSystemRequest>,
+        by: &AuditActor,
+    ) -> Result<Response<pb::SystemRebuild>, Status> {
+        // There is no controller, so the node that takes the call coordinates the others.
+        grpc_response(self.rebuild_system_here(request, by)).await
     }
 
     async fn release_shard(

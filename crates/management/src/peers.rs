@@ -11,6 +11,8 @@ use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ShardId};
+use baton_model::time::from_millis;
+use baton_placement::observed::RaftGroup;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -18,10 +20,10 @@ use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::peer::admission::claimed_node_id;
 use baton_rpc::peer::clock::{AdvertisedConfig, status_to_pb};
-use baton_rpc::peer::suppressions::GroupConfirmation;
 use baton_rpc::peer::{access, attempts, join, membership_step, recall, transport};
 use baton_rpc::request::invalid_field;
-use baton_rpc::status::grpc_response;
+use baton_rpc::status::{RpcError, grpc_response};
+use baton_storage::records::rebuilds::SystemRebuildRecord;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::v1::SendTestResponse;
 use baton_worker::customers::LocalCustomers;
@@ -97,7 +99,7 @@ impl pb::peer_service_server::PeerService for PeerService {
             leads: leads.collect(),
             format: self.format.0,
             configured: Some(pb::Configured { grpc_address, zone, capacity }),
-            removed: caller.is_some_and(|caller| self.leadership.system.topology().was_removed(caller)),
+            removed: false,
             node: self.forwarder.routing.local_node().node.0,
             cannot_reach_caller: caller.is_some_and(|caller| self.cannot_reach(caller)),
         }))
@@ -199,9 +201,7 @@ impl pb::peer_service_server::PeerService for PeerService {
 
     async fn confirm(&self, request: Request<pb::ConfirmRequest>) -> Result<Response<pb::ConfirmResponse>, Status> {
         self.record_caller(claimed_node_id(request.metadata()));
-        let GroupConfirmation { index, digest, has_quorum, is_current, awaits_archive, applied } =
-            self.leadership.list.confirmation(request.get_ref().suppression_list).await;
-        Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current, awaits_archive, applied }))
+        Ok(Response::new(self.leadership.list.confirmation(request.get_ref().suppression_list).await.into()))
     }
 
     async fn draw_budget(&self, request: Request<pb::BudgetDraw>) -> Result<Response<pb::BudgetGrant>, Status> {
@@ -300,6 +300,23 @@ impl pb::peer_service_server::PeerService for PeerService {
             Ok(pb::ChangeAddressResponse {})
         })
         .await
+    }
+
+    async fn take_over(
+        &self,
+        request: Request<pb::TakeOverRequest>,
+        by: &AuditActor,
+    ) -> Result<Response<pb::TakeOverResponse>, Status> {
+        let request = request.into_inner();
+        let group = if request.suppression_list { RaftGroup::SuppressionList } else { RaftGroup::System };
+        let record = SystemRebuildRecord {
+            lost_nodes: request.lost_nodes.into_iter().map(NodeId).collect(),
+            system_complete_at: request.system_complete_unix_ms.map(from_millis),
+            list_complete_at: request.list_complete_unix_ms.map(from_millis),
+            is_released: false,
+        };
+        self.leadership.system.take_over(group, record, by).await.map_err(RpcError::from)?;
+        Ok(Response::new(pb::TakeOverResponse {}))
     }
 
     async fn send_test(

@@ -14,7 +14,7 @@ use baton_jobs::syncs::SyncRunner;
 use baton_model::format::DataFormat;
 use baton_rpc::server::routes::PortKind;
 use baton_worker::job_runner::{Job, JobRunner};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 
 use crate::access::AccessService;
 use crate::access::keys::KeyStore;
@@ -54,7 +54,7 @@ impl ManagementApi {
         let port = PortKind::Public;
         let mut jobs = vec![
             Job::continuous("key-usage", &self.keys(), KeyStore::record_uses).on_controller(&self.node.system),
-            Arc::new(self.cluster(port)).check_job(),
+            Arc::new(self.cluster(port, watch::channel(false).1)).check_job(),
             self.reviewer().job(Box::new(self.proposals(port))),
             self.syncs().job(runner),
             DeliveryReview {
@@ -111,7 +111,7 @@ impl ManagementApi {
         }
     }
 
-    fn cluster(&self, port: PortKind) -> ClusterService {
+    fn cluster(&self, port: PortKind, shutdown: watch::Receiver<bool>) -> ClusterService {
         ClusterService {
             system: Arc::clone(&self.node.system),
             customers: Arc::clone(&self.node.customers),
@@ -134,6 +134,9 @@ impl ManagementApi {
             guard: Arc::clone(&self.node.guard),
             test_clock: self.node.test_clock.clone(),
             stepping: Arc::clone(&self.stepping),
+            sources: self.node.sources(PortKind::Public),
+            journeys: self.journeys(PortKind::Public),
+            shutdown,
             config: Arc::clone(&self.node.config),
             metrics: Arc::clone(&self.node.metrics),
             forwarder: self.node.forwarder(port),
@@ -230,7 +233,7 @@ impl ManagementApi {
         }
     }
 
-    fn peer_service(&self, shutdown: tokio::sync::watch::Receiver<bool>) -> PeerService {
+    fn peer_service(&self, shutdown: watch::Receiver<bool>) -> PeerService {
         PeerService {
             providers: Arc::clone(&self.node.providers),
             inbox: Arc::clone(&self.node.inbox),

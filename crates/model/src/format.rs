@@ -51,6 +51,9 @@ impl DataFormat {
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
     /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.
     pub const REPLACED_ARCHIVES: Self = Self(11);
+    /// The cluster splits its own shards, and remembers its lost nodes and applied plans. Its system group can be
+    /// rebuilt.
+    pub const UNATTENDED: Self = Self(11);
 }
 
 impl fmt::Display for DataFormat {

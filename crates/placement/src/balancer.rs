@@ -1,5 +1,5 @@
-//! Decides when the cluster rebalances automatically: to move replicas off lost nodes, or to even out replicas and
-//! leaders.
+//! Decides when the cluster rebalances automatically: to move replicas off lost nodes, to split a shard, or to even out
+//! replicas and leaders.
 //!
 //! The balancer acts only on a problem that has persisted for a configured delay, its *patience*, because a node may
 //! just be restarting or under maintenance. Urgent moves then start whatever else is happening, and the others only in
@@ -8,14 +8,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use baton_model::ids::NodeId;
+use baton_model::ids::{NodeId, ShardId};
 use jiff::Timestamp;
 
 use crate::layout::ClusterLayout;
+use crate::loss::{SILENCE_MAX, lost_nodes};
 use crate::plan::{PlanScope, has_skewed_load, plan, plan_within};
 
-/// A node that is silent for this long may be failing, so the balancer does not even out the cluster meanwhile.
-pub const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// A lost node has a day to return, before it is removed and must join with an empty disk.
+const REMOVAL_GRACE_MS: u32 = 24 * 3_600_000;
+
+/// A larger shard takes too long to repair.
+const SPLIT_ABOVE_MIB: u32 = 25 << 10;
 
 /// After the balancer has acted in a cluster under load, a plan that only moves leadership waits for this long.
 const LOAD_COOLDOWN: Duration = Duration::from_mins(30);
@@ -27,21 +31,48 @@ pub struct BalancerSettings {
     pub paused: Option<BalancerPause>,
     /// How long a node must be silent, or the cluster uneven, before the balancer acts.
     pub patience_ms: u32,
-    /// The most shards whose replicas move concurrently.
+    /// The most shards whose replicas move concurrently, not counting repairs.
     pub moves_at_once: u32,
-    /// The most concurrent moves to or from one node.
+    /// The most replicas that one node sends or receives concurrently.
     pub moves_per_node: u32,
     /// The bandwidth limit of each snapshot transfer. If `None`, each node uses its own configuration.
     pub snapshot_mib_per_second: Option<u32>,
+    /// The operator's choice for [`Self::removal_grace_ms`].
+    pub removal_grace_ms: Option<u32>,
+    /// The operator's choice for [`Self::split_above_mib`].
+    pub split_above_mib: Option<u32>,
 }
 
 impl Default for BalancerSettings {
     fn default() -> Self {
-        Self { paused: None, patience_ms: 300_000, moves_at_once: 4, moves_per_node: 2, snapshot_mib_per_second: None }
+        Self {
+            paused: None,
+            patience_ms: 300_000,
+            moves_at_once: 4,
+            moves_per_node: 2,
+            snapshot_mib_per_second: None,
+            removal_grace_ms: None,
+            split_above_mib: None,
+        }
     }
 }
 
 impl BalancerSettings {
+    /// How long a problem must last before the balancer acts.
+    pub fn patience(&self) -> Duration {
+        Duration::from_millis(self.patience_ms.into())
+    }
+
+    /// How long a lost node must have been silent before it is removed.
+    pub fn removal_grace_ms(&self) -> u32 {
+        self.removal_grace_ms.unwrap_or(REMOVAL_GRACE_MS)
+    }
+
+    /// The size above which a shard is split.
+    pub fn split_above_mib(&self) -> u32 {
+        self.split_above_mib.unwrap_or(SPLIT_ABOVE_MIB)
+    }
+
     /// Returns the pause if it is still in effect at `now`.
     pub fn paused_at(&self, now: Timestamp) -> Option<&BalancerPause> {
         self.paused.as_ref().filter(|pause| pause.until > now)
@@ -70,6 +101,8 @@ pub struct ClusterView<'a> {
     pub silence: BTreeMap<NodeId, Duration>,
     /// Whether any replica is being moved, or any split is unfinished.
     pub has_running_moves: bool,
+    /// The shard that should be [split next](crate::split::next_split), if any.
+    pub split: Option<ShardId>,
 }
 
 /// The timers that the balancer keeps between evaluations.
@@ -79,32 +112,40 @@ pub struct BalancerState {
     uneven_since: Option<(u64, Duration)>,
     /// Since when urgent moves have been necessary.
     urgent_since: Option<Duration>,
+    /// Since when every stable view has called for a split. One split can therefore follow another at once.
+    split_since: Option<Duration>,
+    /// The shard whose split was started last. If it still exists afterwards, its split has failed or was cancelled.
+    last_split: Option<ShardId>,
     cooldown_until: Duration,
 }
 
-/// The plan that the balancer wants to start.
+/// What the balancer wants to start.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BalancerAction {
-    /// The nodes whose replicas must be recreated elsewhere.
-    pub lost: BTreeSet<NodeId>,
-    /// Which changes may start.
-    pub scope: PlanScope,
+pub enum BalancerAction {
+    /// The moves of a plan.
+    Move {
+        /// The nodes whose replicas must be recreated elsewhere.
+        lost: BTreeSet<NodeId>,
+        /// Which changes may start.
+        scope: PlanScope,
+    },
+    /// The split of the view.
+    Split,
 }
 
 impl BalancerState {
     /// Decides whether to rebalance. `now` is measured from any fixed instant.
     pub fn evaluate(&mut self, now: Duration, patience: Duration, view: ClusterView<'_>) -> Option<BalancerAction> {
-        let ClusterView { layout, version, mut silence, has_running_moves } = view;
-        // Neither kind of node that may not lead counts as lost: one in maintenance keeps its replicas, and a
-        // decommissioned one has already given them up.
-        let in_maintenance = layout.nodes.values().any(|spec| spec.takes_replicas && !spec.may_lead);
-        silence.retain(|node, _| layout.nodes.get(node).is_some_and(|spec| spec.may_lead));
-        // A node that is gone and has no replicas left is no reason to act or to wait.
+        let ClusterView { layout, version, silence, has_running_moves, split } = view;
+        // A lost node that has no replicas left is no reason to act or to wait.
         let replicas = layout.replica_counts();
-        silence.retain(|node, silence| *silence < patience || replicas[node] > 0);
-        let lost: BTreeSet<NodeId> =
-            silence.iter().filter(|(_, silence)| **silence >= patience).map(|(node, _)| *node).collect();
-        let is_stable = !has_running_moves && !in_maintenance && silence.values().all(|silence| *silence < SILENCE_MAX);
+        let (gone, lost): (BTreeSet<_>, BTreeSet<_>) =
+            lost_nodes(layout, &silence, patience).into_iter().partition(|node| replicas[node] == 0);
+        let is_working = |node: NodeId| {
+            layout.nodes[&node].may_lead && silence.get(&node).is_none_or(|silence| *silence < SILENCE_MAX)
+        };
+        let is_stable =
+            !has_running_moves && layout.eligible_nodes().all(|node| gone.contains(&node) || is_working(node));
 
         let urgent = plan_within(&layout.without(&lost), PlanScope::Urgent).moves;
         self.urgent_since = (!urgent.is_empty()).then(|| self.urgent_since.unwrap_or(now));
@@ -112,10 +153,27 @@ impl BalancerState {
             || self.urgent_since.is_some_and(|since| now.saturating_sub(since) >= patience);
         if !is_stable {
             self.uneven_since = None;
-            return is_urgent.then_some(BalancerAction { lost, scope: PlanScope::Urgent });
+            return is_urgent.then_some(BalancerAction::Move { lost, scope: PlanScope::Urgent });
+        }
+        if urgent.is_empty() && self.should_split(now, patience, layout, split) {
+            return Some(BalancerAction::Split);
         }
         let acts = is_urgent || self.should_even_out(now, patience, layout, version);
-        acts.then_some(BalancerAction { lost, scope: PlanScope::All })
+        acts.then_some(BalancerAction::Move { lost, scope: PlanScope::All })
+    }
+
+    fn should_split(
+        &mut self,
+        now: Duration,
+        patience: Duration,
+        layout: &ClusterLayout,
+        split: Option<ShardId>,
+    ) -> bool {
+        let has_failed = self.last_split.take().is_some_and(|shard| layout.shards.contains_key(&shard));
+        let since = self.split_since.filter(|_| !has_failed).unwrap_or(now);
+        self.split_since = split.map(|_| since);
+        self.last_split = split.filter(|_| now.saturating_sub(since) >= patience);
+        self.last_split.is_some()
     }
 
     fn should_even_out(&mut self, now: Duration, patience: Duration, layout: &ClusterLayout, version: u64) -> bool {
@@ -134,112 +192,4 @@ impl BalancerState {
 }
 
 #[cfg(test)]
-mod tests {
-    use baton_model::ids::ShardId;
-
-    use super::*;
-    use crate::layout::NodeSpec;
-    use crate::observed::{NodeStatus, RaftGroup, ReplicaStatus};
-    use crate::split::SplitState;
-
-    const PATIENCE: Duration = Duration::from_mins(5);
-
-    /// Returns two shards on nodes 1 to 3, and an empty node 4.
-    fn layout() -> ClusterLayout {
-        let spec = || NodeSpec { zone: String::new(), capacity: 1, takes_replicas: true, may_lead: true };
-        let nodes = (1..=4).map(|node| (NodeId(node), spec())).collect();
-        let shards = (0..2).map(|shard| (ShardId(shard), [1, 2, 3].map(NodeId).to_vec())).collect();
-        ClusterLayout { nodes, shards, ..ClusterLayout::default() }
-    }
-
-    /// Evaluates once a minute until the patience ends, checks that the balancer does not act earlier, and returns the
-    /// last result. `version` maps the minute to the layout version. `silent_node` never responds; 0 means that all
-    /// nodes do.
-    fn evaluate_until_patience_ends(
-        layout: &ClusterLayout,
-        version: impl Fn(u64) -> u64,
-        silent_node: u64,
-        has_running_moves: bool,
-    ) -> Option<BalancerAction> {
-        let mut state = BalancerState::default();
-        let evaluate = |minute| {
-            let now = Duration::from_mins(minute);
-            let silence =
-                (1..=4).map(|node| (NodeId(node), if node == silent_node { now } else { Duration::ZERO })).collect();
-            state.evaluate(now, PATIENCE, ClusterView { layout, version: version(minute), silence, has_running_moves })
-        };
-        let mut results: Vec<_> = (0..=5).map(evaluate).collect();
-        let last = results.pop().flatten();
-        assert!(results.iter().all(Option::is_none), "the balancer acted too soon: {results:?}");
-        last
-    }
-
-    #[test]
-    fn a_node_that_stays_silent_is_lost() {
-        assert_eq!(
-            evaluate_until_patience_ends(&layout(), |_| 1, 2, false),
-            Some(BalancerAction { lost: [NodeId(2)].into(), scope: PlanScope::Urgent })
-        );
-        assert_eq!(
-            evaluate_until_patience_ends(&layout(), |_| 1, 2, true),
-            Some(BalancerAction { lost: [NodeId(2)].into(), scope: PlanScope::Urgent }),
-            "running moves do not delay a repair"
-        );
-        let mut in_maintenance = layout();
-        in_maintenance.nodes.get_mut(&NodeId(2)).unwrap().may_lead = false;
-        assert_eq!(
-            evaluate_until_patience_ends(&in_maintenance, |_| 1, 2, false),
-            None,
-            "a node in maintenance is expected to return"
-        );
-        let mut full = layout();
-        full.nodes.remove(&NodeId(4));
-        assert_eq!(evaluate_until_patience_ends(&full, |_| 1, 2, false), None, "no other node can take the replicas");
-    }
-
-    #[test]
-    fn a_full_disk_is_relieved_in_an_unstable_cluster() {
-        let mut layout = layout();
-        layout.nodes.get_mut(&NodeId(2)).unwrap().may_lead = false;
-        let replicas =
-            [(RaftGroup::Shard(ShardId(0)), ReplicaStatus { bytes: 100, ..ReplicaStatus::default() })].into();
-        layout.observed.statuses.insert(NodeId(3), NodeStatus { replicas, ..NodeStatus::default() });
-        let action = evaluate_until_patience_ends(&layout, |minute| minute, 0, true);
-        assert_eq!(action, Some(BalancerAction { lost: BTreeSet::new(), scope: PlanScope::Urgent }));
-    }
-
-    #[test]
-    fn a_lost_node_without_replicas_makes_nothing_urgent() {
-        let mut layout = layout();
-        layout.nodes.insert(NodeId(5), layout.nodes[&NodeId(4)].clone());
-        assert_eq!(evaluate_until_patience_ends(&layout, |_| 1, 4, true), None);
-    }
-
-    #[test]
-    fn only_a_repair_ends_a_split_and_none_waits_for_a_sealing_one() {
-        let splits = [(ShardId(0), SplitState::Sealing), (ShardId(1), SplitState::Copying)].into();
-        let layout = ClusterLayout { splits, ..layout() };
-        assert_eq!(plan(&layout).moves, []);
-        let repairs = plan(&layout.without(&[NodeId(2)].into())).moves;
-        assert_eq!(repairs.iter().map(|change| change.shard).collect::<Vec<_>>(), [ShardId(1)]);
-    }
-
-    #[test]
-    fn replicas_that_stay_uneven_are_evened_out() {
-        assert_eq!(
-            evaluate_until_patience_ends(&layout(), |_| 1, 0, false),
-            Some(BalancerAction { lost: BTreeSet::new(), scope: PlanScope::All })
-        );
-        assert_eq!(
-            evaluate_until_patience_ends(&layout(), |minute| minute / 3, 0, false),
-            None,
-            "the layout keeps changing"
-        );
-        assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 0, true), None, "moves are running");
-        assert_eq!(
-            evaluate_until_patience_ends(&layout(), |_| 1, 4, false),
-            None,
-            "nothing goes to a node that is silent"
-        );
-    }
-}
+mod tests;

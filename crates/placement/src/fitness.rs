@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
+use jiff::{SignedDuration, Timestamp};
 
 pub use history::FitnessHistory;
 
@@ -18,6 +19,9 @@ pub const SYNC_MAX: Duration = Duration::from_millis(500);
 
 /// A peer's disk or link is clearly better if it is this many times as fast.
 const SPEED_FACTOR: u32 = 3;
+
+/// A peer's success at a provider counts only if it was at most this long before this node's first failure.
+const SUCCESS_AGE_MAX: SignedDuration = SignedDuration::from_secs(10);
 
 /// How suitable a node is as a leader, from best to worst. Leadership moves only towards the better end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -46,6 +50,19 @@ pub struct NodeCondition {
     pub links: BTreeMap<NodeId, Duration>,
     /// Whether the node's suppression list is confirmed, without which it cannot send messages.
     pub is_confirmed: bool,
+    /// The latest run of attempts at each provider, by its name.
+    pub providers: BTreeMap<String, ProviderRun>,
+}
+
+/// Consecutive attempts at a provider that have all failed, or have all succeeded without a long gap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ProviderRun {
+    /// Whether they have failed.
+    pub is_failing: bool,
+    /// When the first ended, by the wall clock.
+    pub first: Timestamp,
+    /// When the last ended.
+    pub last: Timestamp,
 }
 
 /// Everything on which a node's fitness depends.
@@ -78,6 +95,8 @@ pub enum Exclusion {
     DiskFull,
     /// The other nodes reject its certificate.
     Certificate,
+    /// It no longer belongs to the cluster.
+    Removed,
     /// An operator has put it into maintenance, or is decommissioning it.
     Restricted,
 }
@@ -97,6 +116,8 @@ pub enum Impairment {
     Links(BTreeMap<NodeId, Option<Duration>>),
     /// It cannot confirm its suppression list.
     Unconfirmed,
+    /// These providers fail here, and work on another node.
+    Providers(BTreeSet<String>),
 }
 
 /// The result of [`assess`].
@@ -126,6 +147,7 @@ impl FitnessVerdict {
 /// Judges a node at one moment. [`FitnessHistory`] keeps the result from flapping.
 pub fn assess(evidence: &FitnessEvidence) -> FitnessVerdict {
     let FitnessEvidence { own, inbound_failures, outbound_failures, .. } = evidence;
+    let providers = evidence.providers_that_work_elsewhere();
     // Causes come before their effects, because the first of the worst findings is reported.
     let findings = [
         (
@@ -137,6 +159,8 @@ pub fn assess(evidence: &FitnessEvidence) -> FitnessVerdict {
         (evidence.rank_one_way(outbound_failures), Impairment::Outbound(outbound_failures.clone())),
         (evidence.rank_links(), Impairment::Links(evidence.poor_links())),
         (evidence.rank(|peer| !own.is_confirmed && peer.is_confirmed), Impairment::Unconfirmed),
+        // The node can still take events and forward them, so it stays ready.
+        (if providers.is_empty() { Fitness::Fit } else { Fitness::Degraded }, Impairment::Providers(providers)),
     ];
     let worst = findings.into_iter().rev().filter(|(rank, _)| *rank > Fitness::Fit).max_by_key(|(rank, _)| *rank);
     let (rank, impairment) = worst.unzip();
@@ -185,6 +209,19 @@ impl FitnessEvidence {
         let to_quorum = self.rank(|peer| has_better_links(peer, self.members.len().div_ceil(2)));
         let to_all = self.rank(|peer| has_better_links(peer, self.members.len()));
         to_quorum.max(to_all.min(Fitness::Degraded))
+    }
+
+    /// Returns the providers that have failed here while they worked for a peer. Successes that begin only after the
+    /// last failure do not count, because the provider itself may have recovered.
+    fn providers_that_work_elsewhere(&self) -> BTreeSet<String> {
+        let works_elsewhere = |(name, own): &(&String, &ProviderRun)| {
+            let overlaps = |theirs: &ProviderRun| {
+                theirs.first <= own.last && own.first.duration_since(theirs.last) <= SUCCESS_AGE_MAX
+            };
+            let mut runs = self.peers.iter().filter_map(|peer| peer.providers.get(*name));
+            own.is_failing && runs.any(|theirs| !theirs.is_failing && overlaps(theirs))
+        };
+        self.own.providers.iter().filter(works_elsewhere).map(|(name, _)| name.clone()).collect()
     }
 
     fn poor_links(&self) -> BTreeMap<NodeId, Option<Duration>> {

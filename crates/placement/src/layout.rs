@@ -47,7 +47,7 @@ impl ClusterLayout {
     }
 
     /// Returns whether the node may receive and keep replicas.
-    pub(crate) fn is_eligible(&self, node: NodeId) -> bool {
+    pub fn is_eligible(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|spec| spec.takes_replicas)
     }
 
@@ -96,6 +96,19 @@ impl ClusterLayout {
     /// Returns the number of distinct zones of `nodes`.
     pub(crate) fn zone_count(&self, nodes: &[NodeId]) -> usize {
         nodes.iter().filter_map(|node| self.zone(*node)).collect::<BTreeSet<_>>().len()
+    }
+
+    /// Returns the smallest number of zones that any shard spans.
+    pub fn fewest_zones(&self) -> usize {
+        self.shards.values().map(|nodes| self.zone_count(nodes)).min().unwrap_or(0)
+    }
+
+    /// Returns whether moving or adding a replica, which takes a shard from the nodes `before` to those `after`, puts it
+    /// into the zone of another although a working node offers a zone of its own.
+    pub fn wastes_zone(&self, before: &[NodeId], after: &[NodeId]) -> bool {
+        let working: Vec<_> = self.eligible_nodes().filter(|node| !self.observed.unreachable.contains(node)).collect();
+        let expected = self.zone_count(before) + after.len() - before.len();
+        self.zone_count(after) < expected.min(self.zone_count(&working))
     }
 
     /// Returns the number of replicas on each node.

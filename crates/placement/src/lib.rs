@@ -8,10 +8,12 @@
 pub mod balancer;
 pub mod fitness;
 pub mod layout;
+pub mod loss;
 pub mod observed;
 pub mod operation;
 pub mod pacing;
 pub mod plan;
+pub mod schedule;
 pub mod split;
 pub mod successor;
 pub mod voters;

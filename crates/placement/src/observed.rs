@@ -176,6 +176,22 @@ impl ObservedState {
         self.statuses.get(&node)?.replicas.get(&group)
     }
 
+    /// Whether a node votes in a group.
+    pub fn votes_in(&self, group: RaftGroup, node: NodeId) -> bool {
+        self.voters.get(&group).is_some_and(|voters| voters.contains(&node))
+    }
+
+    /// The reachable node that reports that it leads a shard.
+    pub fn leader(&self, shard: ShardId) -> Option<NodeId> {
+        let leads = |node: &NodeId| self.replica(*node, RaftGroup::Shard(shard)).is_some_and(|replica| replica.leads);
+        self.statuses.keys().copied().find(|node| leads(node) && !self.unreachable.contains(node))
+    }
+
+    /// Whether a move from this node, or from none, restores a replica that the shard lacks.
+    pub fn is_repair(&self, from: Option<NodeId>) -> bool {
+        from.is_none_or(|node| self.unreachable.contains(&node))
+    }
+
     /// The load of a shard. After a leader change one replica's average falls as another's rises, so they are added up.
     pub fn shard_load(&self, shard: ShardId) -> u64 {
         let reachable = self.statuses.keys().filter(|node| !self.unreachable.contains(node));

@@ -24,6 +24,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::balancer::BalancerSettings;
 use crate::layout::ClusterLayout;
+use crate::split::PlannedSplit;
 
 pub use leaders::{has_skewed_load, replacement_leaders, successors};
 
@@ -31,11 +32,11 @@ pub use leaders::{has_skewed_load, replacement_leaders, successors};
 pub const REPLICAS: usize = 3;
 
 /// A smaller shard counts as this large, so that a young cluster is balanced by the number of replicas.
-const BYTES_MIN: u64 = 256 << 20;
+pub(crate) const BYTES_MIN: u64 = 256 << 20;
 
 /// Only a repair may fill a disk beyond this percentage.
 const TARGET_PERCENT_MAX: u64 = 80;
-/// Replicas move off a disk that is fuller than this percentage.
+/// Replicas move off a disk that is fuller than this percentage, and not even a repair fills one beyond it.
 const SHED_PERCENT: u64 = 90;
 
 /// The changes to replicas and preferred leaders that the planner proposes.
@@ -49,6 +50,8 @@ pub struct PlacementPlan {
     pub leaders: Vec<(ShardId, NodeId)>,
     /// The replicas that should leave their node, but that no other node can receive.
     pub stuck: Vec<(ShardId, NodeId)>,
+    /// The split that follows the moves. The planner leaves it to [`next_split`](crate::split::next_split).
+    pub split: Option<PlannedSplit>,
     /// The layout after the plan is carried out.
     pub after: ClusterLayout,
 }
@@ -82,12 +85,17 @@ impl PlacementPlan {
     pub fn duration(&self, limits: &BalancerSettings, bytes_per_second: u64) -> Duration {
         let mut bytes_by_node = BTreeMap::<NodeId, u64>::new();
         let mut bytes_by_shard = BTreeMap::<ShardId, u64>::new();
+        let mut limited_bytes = 0;
+        let observed = &self.after.observed;
         for ReplicaMove { shard, from, to } in &self.moves {
-            let bytes = self.after.observed.shard_bytes(*shard);
+            let bytes = observed.shard_bytes(*shard);
             *bytes_by_shard.entry(*shard).or_default() += bytes;
-            from.iter().chain([to]).for_each(|node| *bytes_by_node.entry(*node).or_default() += bytes);
+            limited_bytes += if observed.is_repair(*from) { 0 } else { bytes };
+            for node in observed.leader(*shard).into_iter().chain([*to]) {
+                *bytes_by_node.entry(node).or_default() += bytes;
+            }
         }
-        let cluster_bound = bytes_by_shard.values().sum::<u64>() / u64::from(limits.moves_at_once.max(1));
+        let cluster_bound = limited_bytes / u64::from(limits.moves_at_once.max(1));
         let node_bounds = bytes_by_node.into_values().map(|bytes| bytes / u64::from(limits.moves_per_node.max(1)));
         Duration::from_secs(
             node_bounds
@@ -99,14 +107,16 @@ impl PlacementPlan {
 
     /// Returns whether the plan changes nothing.
     pub fn is_empty(&self) -> bool {
-        self.moves.is_empty() && self.leaders.is_empty()
+        self.moves.is_empty() && self.leaders.is_empty() && self.split.is_none()
     }
 }
 
 /// Which changes a plan includes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PlanScope {
-    /// Repairs, and the relief of full disks.
+    /// Moves off the nodes that are leaving or lost.
+    Evacuation,
+    /// All repairs, and the relief of full disks.
     Urgent,
     /// Those, and evening out data and leaders.
     All,
@@ -121,9 +131,11 @@ pub fn plan(before: &ClusterLayout) -> PlacementPlan {
 pub fn plan_within(before: &ClusterLayout, scope: PlanScope) -> PlacementPlan {
     let mut planner = Planner::new(before);
     planner.evacuate_nodes();
-    planner.add_missing_replicas();
-    planner.spread_across_zones();
-    planner.relieve_full_disks();
+    if scope >= PlanScope::Urgent {
+        planner.add_missing_replicas();
+        planner.spread_across_zones();
+        planner.relieve_full_disks();
+    }
     if scope == PlanScope::All {
         planner.even_out();
     }
@@ -143,7 +155,7 @@ pub fn plan_within(before: &ClusterLayout, scope: PlanScope) -> PlacementPlan {
     let stuck =
         after.shards.iter().flat_map(|(shard, nodes)| nodes.iter().filter(is_ineligible).map(|node| (*shard, *node)));
     let stuck = stuck.collect();
-    PlacementPlan { moves, reasons: planner.reasons, leaders, stuck, after }
+    PlacementPlan { moves, reasons: planner.reasons, leaders, stuck, split: None, after }
 }
 
 impl ClusterLayout {
@@ -317,10 +329,11 @@ impl Planner {
         let nodes = &self.layout.shards[&shard];
         let others: BTreeSet<&str> =
             nodes.iter().filter(|node| Some(**node) != replaced).filter_map(|node| self.layout.zone(*node)).collect();
-        let free = self
-            .layout
-            .eligible_nodes()
-            .filter(|node| !nodes.contains(node) && self.layout.observed.may_receive(*node, shard).is_ok());
+        let has_room = |node: NodeId| {
+            !self.exceeds_disk_percent(node, self.sizes[&shard], SHED_PERCENT)
+                && self.layout.observed.may_receive(node, shard).is_ok()
+        };
+        let free = self.layout.eligible_nodes().filter(|node| !nodes.contains(node) && has_room(*node));
         free.min_by_key(|node| {
             let shares_zone = self.layout.zone(*node).is_some_and(|zone| others.contains(zone));
             (

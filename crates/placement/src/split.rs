@@ -1,11 +1,46 @@
-//! The states of a split, which replaces a parent shard with two children that each own half of its customers. Only the
-//! controller, the task that drives placement changes, advances the state.
+//! Which shard to split, and the states of a split, which replaces a parent shard with two children that each own half
+//! of its customers. Only the controller, the task that drives placement changes, advances the state.
 //!
 //! A split goes from `Pending` through `Copying` and `Sealing` to `Done`. Before `Sealing`, it can instead end as
 //! `Cancelled` or `Failed`.
 //!
 //! A sealed parent accepts no more writes. Its leader seals it only in `Sealing`, which cannot be cancelled. Otherwise
 //! the children could be deleted while the seal is being replicated.
+
+use std::cmp::Reverse;
+
+use baton_model::ids::ShardId;
+use baton_model::slots::SlotTable;
+
+use crate::layout::ClusterLayout;
+use crate::plan::{BYTES_MIN, PlanScope, plan_within};
+
+/// A shard that should be split.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PlannedSplit {
+    /// The shard.
+    pub shard: ShardId,
+    /// Why, for operators.
+    pub reason: &'static str,
+}
+
+/// Chooses the largest shard above `bytes_max`, or the largest of all if there are more nodes than shards to lead. It
+/// skips a shard whose nodes cannot make a copy now, and chooses none while an urgent move is possible.
+pub fn next_split(layout: &ClusterLayout, slots: &SlotTable, bytes_max: u64) -> Option<PlannedSplit> {
+    let observed = &layout.observed;
+    let lacks_shards = layout.nodes.keys().filter(|node| layout.may_lead(**node)).count() > layout.shards.len();
+    let candidates = slots.ranges().filter_map(|(shard, range)| {
+        let bytes = observed.shard_bytes(shard);
+        let width = range.end.0 - range.start.0;
+        let can_copy = |node| layout.is_eligible(node) && observed.may_receive(node, shard).is_ok();
+        let is_possible = width > 1 && layout.shards.get(&shard)?.iter().copied().all(can_copy);
+        let is_large = bytes > bytes_max;
+        (is_possible && (is_large || lacks_shards)).then(|| (is_large, bytes.max(BYTES_MIN), width, Reverse(shard)))
+    });
+    let (is_large, .., Reverse(shard)) = candidates.max()?;
+    let reason = if is_large { "it is too large" } else { "a node has no shard to lead" };
+    plan_within(layout, PlanScope::Urgent).moves.is_empty().then_some(PlannedSplit { shard, reason })
+}
 
 /// The progress of a shard split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,3 +100,6 @@ impl SplitState {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

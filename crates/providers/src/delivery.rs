@@ -17,6 +17,7 @@ pub(crate) mod lending;
 mod rate;
 mod start_window;
 
+pub(crate) use breaker::is_failure;
 pub use breaker::{BreakerConfig, BreakerPass, CircuitBreaker};
 pub use failure_streak::ProviderFailureStreak;
 pub use gate::{GateBlocker, GateConfig, ProviderGate};

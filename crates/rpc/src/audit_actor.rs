@@ -136,13 +136,13 @@ attributed! {
     admin::AdvanceClockRequest, admin::ApplyPlanRequest, admin::CancelOperationRequest, admin::CloseClusterRequest,
     admin::CreateKeyRequest, admin::DecommissionRequest, admin::DrainRequest, admin::InitRequest,
     admin::MoveReplicaRequest, admin::PauseBalancerRequest, admin::PinLeaderRequest, admin::RebuildShardRequest,
-    admin::SplitShardsRequest,
+    admin::RebuildSystemRequest, admin::SplitShardsRequest,
     admin::RecommissionRequest, admin::ReleaseShardRequest, admin::RemoveNodeRequest, admin::RenewJoinTokenRequest,
     admin::BeginRestoreRequest, admin::ReleaseRestoreRequest, admin::RequestBaseRequest,
     admin::RestorePieceRequest, admin::ResumeBalancerRequest, admin::RevokeKeyRequest, admin::RotateKeyRequest,
     admin::SetKillSwitchRequest, admin::SetMaintenanceRequest, admin::SetSettingsRequest,
     admin::SetThrottlesRequest, admin::StartScrubRequest, admin::TransferLeaderRequest,
-    peer::SupportAction, peer::TestMessage,
+    peer::SupportAction, peer::TakeOverRequest, peer::TestMessage,
 }
 
 attributed! {

@@ -148,7 +148,7 @@ pub use offsets::{
 pub use opt_outs::{opt_out, opt_out_deletion, opt_out_write, opt_outs, take_opt_outs};
 pub use outbox::{QueuedSends, is_released, outbox, queue_lengths, queue_of, queued_sends, released_sends};
 pub use placement::{
-    LeaderPin, NodeRestriction, NodeRestrictionRecord, PlacementRecord, balancer, balancer_write,
+    AppliedPlan, LeaderPin, NodeRestriction, NodeRestrictionRecord, PlacementRecord, balancer, balancer_write,
     node_restriction_write, node_restrictions, operation_deletion, operation_write, operations, placement,
     placement_write,
 };

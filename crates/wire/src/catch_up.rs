@@ -2,9 +2,8 @@
 
 use baton_model::plural::agreeing;
 
-use crate::health::Finding;
 use crate::instant;
-use crate::pb::admin::v1 as admin;
+use crate::pb::admin::v1::{self as admin, Finding, FindingKind};
 
 /// Why a cluster sends nothing, other than a catch-up: it is being restored, was replaced, or cannot rule that out.
 pub fn of_restore_wait(cluster: &admin::Cluster) -> Option<Finding> {
@@ -28,7 +27,7 @@ pub fn of_restore_wait(cluster: &admin::Cluster) -> Option<Finding> {
     } else {
         return None;
     };
-    Some(Finding { text, since: None })
+    Some(Finding::new(FindingKind::MessagesHeld, text, None))
 }
 
 /// Why a cluster that may just be new serves no customers. It is only a warning, because scripts wait for a new cluster
@@ -64,7 +63,11 @@ pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
              `baton cluster release --failed-at TIME`, with the time at which the old cluster failed"
                 .to_owned()
         };
-        return Some(Finding { text, since: cluster.catch_up.and_then(|catch_up| catch_up.start_time) });
+        return Some(Finding::new(
+            FindingKind::MessagesHeld,
+            text,
+            cluster.catch_up.and_then(|catch_up| catch_up.start_time),
+        ));
     }
     let shards: Vec<_> = cluster
         .shards
@@ -78,7 +81,17 @@ pub fn finding(cluster: &admin::Cluster) -> Option<Finding> {
         shards.join(", "),
         agreeing(shards.len(), "is", "are")
     );
-    (!shards.is_empty()).then_some(Finding { text, since: None })
+    (!shards.is_empty()).then(|| Finding::new(FindingKind::MessagesHeld, text, None))
+}
+
+/// Why a cluster sends nothing yet after a rebuild of its system group or suppression list.
+pub fn of_system_rebuild(cluster: &admin::Cluster) -> Option<Finding> {
+    let text = format!(
+        "the cluster was rebuilt, and sends no messages. {} Repeat what is missing, then run \
+         `baton cluster release --yes`",
+        cluster.system_rebuild.as_ref()?.warning
+    );
+    Some(Finding::new(FindingKind::MessagesHeld, text, None))
 }
 
 /// Why a rebuilt shard sends nothing yet.
@@ -90,5 +103,5 @@ pub fn of_rebuild(shard: &admin::Shard) -> Option<Finding> {
         shard.id,
         backup_time.and_then(|time| instant::from_pb(time).ok()).unwrap_or_default()
     );
-    Some(Finding { text, since: start_time })
+    Some(Finding::new(FindingKind::MessagesHeld, text, start_time))
 }

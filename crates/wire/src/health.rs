@@ -1,30 +1,23 @@
-//! Describes a cluster's problems for `baton cluster health` and the console.
+//! Describes a cluster's problems for `baton cluster health`, `GetHealth` and the console.
+
+mod placement;
 
 use std::collections::BTreeMap;
 
-use baton_model::plural::{agreeing, counted};
+use baton_model::plural::counted;
 use jiff::Timestamp;
 
-use crate::instant;
-use crate::pb::admin::v1 as admin;
+use crate::pb::admin::v1::{self as admin, Finding, FindingKind};
 use crate::pb::{google, v1 as pb};
-
-/// The expected number of replicas of a shard, given enough nodes.
-const REPLICAS: usize = 3;
-
-/// The size of a shard that the sizing guide advises.
-const SHARD_GIB_MAX: u64 = 25;
+use crate::{instant, kill_switch};
 
 /// For how long lost records make a cluster unhealthy, in seconds.
 const LOSS_REPORTED_SECONDS: i64 = 24 * 60 * 60;
 
-/// One health problem.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
-    /// A sentence that describes the problem.
-    pub text: String,
-    /// When it began, if that is known.
-    pub since: Option<google::Timestamp>,
+impl Finding {
+    pub(crate) fn new(kind: FindingKind, text: impl Into<String>, since_time: Option<google::Timestamp>) -> Self {
+        Self { kind: kind.into(), text: text.into(), since_time }
+    }
 }
 
 /// Longer than an election, a restart or a few retries take.
@@ -39,71 +32,60 @@ pub fn of_archive(admin::Archive { address, restorable_time, age_seconds, proble
     if problem.is_empty() { state } else { format!("{state} ({problem})") }
 }
 
+/// Sums up the health of a cluster. `stats` has the statistics of today and yesterday, as far as they are available.
+pub fn report(
+    cluster: &admin::Cluster,
+    sources: &pb::ListSourcesResponse,
+    stats: &pb::StatsResponse,
+    now: Timestamp,
+) -> admin::Health {
+    let findings = [findings(cluster), of_sources(sources, now)].concat();
+    let manual = cluster.kill_switches.iter().filter(|switch| !switch.automatic);
+    let mut warnings: Vec<_> = manual.map(kill_switch::describe).collect();
+    warnings.extend(cluster.kill_switches.iter().filter_map(|switch| kill_switch::expiry(switch, stats)));
+    warnings.extend(delivery_warnings(cluster));
+    warnings.extend(stats.rows.iter().filter(|row| row.queued > 0).map(|row| {
+        let enrolments = counted(row.queued, "enrolment");
+        format!("journey {} has {enrolments} waiting for a place, because a customer has too many others", row.journey)
+    }));
+    warnings.extend(stats.rows.iter().filter(|row| row.dead > 0).map(|row| {
+        let messages = counted(row.dead, "dead message");
+        format!("journey {} has {messages} to retry or drop; see `baton message list --state dead`", row.journey)
+    }));
+    admin::Health { healthy: findings.is_empty(), findings, warnings }
+}
+
 /// Returns the cluster's problems, most severe first.
 pub fn findings(cluster: &admin::Cluster) -> Vec<Finding> {
-    let finding = |text| Finding { text, since: None };
-    let mut findings = Vec::new();
-    let leaderless = cluster.shards.iter().filter(|shard| shard.leader == 0).map(|shard| shard.id.to_string());
-    let leaderless: Vec<String> = leaderless.collect();
-    if !leaderless.is_empty() {
-        if cluster.controller == 0 && 2 * cluster.nodes.iter().filter(|node| node.ready).count() < cluster.nodes.len() {
-            let text = "the node that responded may be cut off from the others, so ask another with `--endpoint` too";
-            findings.extend((cluster.nodes.len() > 2).then(|| finding(text.to_owned())));
-        }
-        findings.push(finding(match &leaderless[..] {
-            [shard] => format!("shard {shard} has no leader, so its customers are not being processed"),
-            all => format!("shards {} have no leader, so their customers are not being processed", all.join(", ")),
-        }));
-    }
-    findings.extend(cluster.shards.iter().filter(|shard| shard.majority_lost && cluster.controller != 0).map(
-        |shard| {
-            finding(format!(
-                "shard {0} has lost the majority of its replicas: bring their nodes back. If their disks are gone, run \
-             `baton cluster rebuild {0}`",
-                shard.id
-            ))
-        },
-    ));
-    if cluster.shards.is_empty() {
-        findings.push(finding("there are no shards yet: not all nodes have joined".to_owned()));
-    }
+    let mut findings = placement::of_leaders(cluster);
     findings.extend(crate::catch_up::of_restore_wait(cluster));
     findings.extend(crate::catch_up::finding(cluster));
+    findings.extend(crate::catch_up::of_system_rebuild(cluster));
     findings.extend(cluster.shards.iter().filter_map(crate::catch_up::of_rebuild));
     let automatic = cluster.kill_switches.iter().filter(|switch| switch.automatic);
-    findings
-        .extend(automatic.map(|switch| Finding { text: crate::kill_switch::describe(switch), since: switch.since }));
-    let unready = cluster.nodes.iter().filter(|node| !node.ready);
-    findings.extend(unready.map(|node| Finding {
-        text: format!("node {} is not ready: {}", node.id, node.obstacles.join("; ")),
-        since: node.away_since_time,
-    }));
-    let wanted = REPLICAS.min(cluster.nodes.len());
-    let few = cluster.shards.iter().filter(|shard| shard.replicas.len() < wanted).count();
-    if few > 0 {
-        let shards = counted(few, "shard");
-        let have = agreeing(few, "has", "have");
-        let replicas = counted(wanted, "replica");
-        findings.push(finding(format!("{shards} {have} fewer than {replicas}: run `baton cluster plan`")));
-    }
-    findings.extend(cluster.scrub.iter().filter(|scrub| scrub.overdue).map(|scrub| Finding {
-        text: format!(
+    findings.extend(
+        automatic.map(|switch| Finding::new(FindingKind::KillSwitch, kill_switch::describe(switch), switch.since)),
+    );
+    findings.extend(placement::of_nodes(cluster));
+    findings.extend(placement::of_replicas(cluster));
+    findings.extend(cluster.scrub.iter().filter(|scrub| scrub.overdue).map(|scrub| {
+        let text = format!(
             "the data of erased customers should have been removed from disk by {}: run `baton cluster scrub --status`",
             format_time(scrub.deadline_time)
-        ),
-        since: scrub.deadline_time,
+        );
+        Finding::new(FindingKind::ScrubOverdue, text, scrub.deadline_time)
     }));
     findings.extend(cluster.archive.iter().filter(|archive| archive.age_seconds > ARCHIVE_AGE_SECONDS_MAX).map(
         |archive| {
-            finding(format!(
-                "{}: run `baton cluster jobs`, and check that every node has the same `archive` settings",
-                of_archive(archive)
-            ))
+            let advice = "run `baton cluster jobs`, and check that every node has the same `archive` settings";
+            Finding::new(FindingKind::Archive, format!("{}: {advice}", of_archive(archive)), None)
         },
     ));
-    findings.extend(node_messages(cluster, |node| &node.failing_jobs).map(finding));
+    let jobs = node_messages(cluster, |node| &node.failing_jobs);
+    findings.extend(jobs.map(|text| Finding::new(FindingKind::Job, text, None)));
     findings.extend(failing_providers(cluster));
-    findings.extend(node_messages(cluster, |node| &node.delivery_problems).map(finding));
+    let problems = node_messages(cluster, |node| &node.delivery_problems);
+    findings.extend(problems.map(|text| Finding::new(FindingKind::Delivery, text, None)));
     findings
 }
 
@@ -128,16 +110,7 @@ pub fn delivery_warnings(cluster: &admin::Cluster) -> Vec<String> {
             shard.hot_customer_id, shard.id
         )
     }));
-    let large: Vec<_> = cluster.shards.iter().filter(|shard| shard.bytes > SHARD_GIB_MAX << 30).collect();
-    warnings.extend(large.iter().max_by_key(|shard| shard.bytes).map(|largest| {
-        format!(
-            "{} {} more than {SHARD_GIB_MAX} GiB, which makes repairs slow: \
-             run `baton cluster split {}` for the largest",
-            counted(large.len(), "shard"),
-            agreeing(large.len(), "has", "have"),
-            largest.id
-        )
-    }));
+    warnings.extend(placement::warnings(cluster));
     warnings
 }
 
@@ -163,12 +136,6 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
         let newest = failing.iter().max_by_key(|(_, failing)| second(failing.answer_time));
         let response = newest.map_or("", |(_, failing)| &failing.answer);
         let nodes: Vec<String> = failing.iter().map(|(node, _)| node.to_string()).collect();
-        let advice = match &nodes[..] {
-            [node] if cluster.nodes.len() > 1 => {
-                format!(". If other nodes can reach it, run `baton cluster maintenance {node}`")
-            }
-            _ => String::new(),
-        };
         let nodes = match nodes.len() {
             _ if cluster.nodes.len() == 1 => String::new(),
             1 => format!(" on node {}", nodes[0]),
@@ -177,10 +144,8 @@ fn failing_providers(cluster: &admin::Cluster) -> Vec<Finding> {
         let waiting: u64 = failing.iter().map(|(_, failing)| failing.waiting).sum();
         let when = format_time(since);
         let waiting = counted(waiting, "message");
-        Finding {
-            text: format!("provider {provider}: {response} (since {when}{nodes}; {waiting} waiting){advice}"),
-            since,
-        }
+        let text = format!("provider {provider}: {response} (since {when}{nodes}; {waiting} waiting)");
+        Finding::new(FindingKind::Provider, text, since)
     };
     by_name.into_iter().map(line).collect()
 }
@@ -198,7 +163,9 @@ pub fn of_sources(listed: &pb::ListSourcesResponse, now: Timestamp) -> Vec<Findi
             .filter(is_recent)
             .filter_map(|partition| Some((loss(partition)?, partition.loss_time)));
         let all = losses.chain(source.problems.iter().map(|problem| (problem.clone(), None)));
-        findings.extend(all.map(|(what, since)| Finding { text: format!("source {}: {what}", source.id), since }));
+        findings.extend(
+            all.map(|(what, since)| Finding::new(FindingKind::Source, format!("source {}: {what}", source.id), since)),
+        );
     }
     findings
 }
@@ -261,10 +228,7 @@ mod tests {
             (vec![node(1, &[failing("connection refused", 60, 70, 0)])], None),
             (
                 vec![node(1, std::slice::from_ref(&refused)), node(2, &[])],
-                Some(
-                    "connection refused (since 1970-01-01T00:01:00Z on node 1; 2 messages waiting). If other nodes can \
-                     reach it, run `baton cluster maintenance 1`",
-                ),
+                Some("connection refused (since 1970-01-01T00:01:00Z on node 1; 2 messages waiting)"),
             ),
             (
                 vec![node(1, &[refused]), node(2, &[]), node(3, &[login])],

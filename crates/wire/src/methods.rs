@@ -160,6 +160,8 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.SourceService/List", READ),
     unary("/baton.v1.SourceService/Try", AUTHOR),
     unary("/baton.admin.v1.ClusterService/GetCluster", AccessRequirement::AnyKey),
+    unary("/baton.admin.v1.ClusterService/GetHealth", READ),
+    stream("/baton.admin.v1.ClusterService/WatchCluster", READ),
     unary("/baton.admin.v1.ClusterService/GetSettings", READ),
     unary("/baton.admin.v1.ClusterService/ListOperations", READ),
     unary("/baton.admin.v1.ClusterService/SetKillSwitch", EMERGENCY),
@@ -186,6 +188,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.admin.v1.ClusterService/GetDiagnostics", OPERATOR),
     unary("/baton.admin.v1.ClusterService/ListJobs", OPERATOR),
     unary("/baton.admin.v1.ClusterService/RebuildShard", ADMIN),
+    unary("/baton.admin.v1.ClusterService/RebuildSystem", ADMIN),
     unary("/baton.admin.v1.ClusterService/ReleaseShard", OPERATOR),
     unary("/baton.admin.v1.ClusterService/SetSettings", ADMIN),
     unary("/baton.admin.v1.ClusterService/AdvanceClock", ADMIN),
@@ -263,6 +266,11 @@ const SETUP_METHODS: [&str; 13] = [
 /// Whether the callers of a method must try again while the cluster waits for its restore.
 pub fn waits_for_restore(path: &str) -> bool {
     CUSTOMER_SERVICES.iter().any(|service| path.starts_with(service)) && !SETUP_METHODS.contains(&path)
+}
+
+/// Whether a node refuses a method once it has been removed. It still gives out its own log.
+pub fn needs_membership(path: &str) -> bool {
+    path.starts_with("/baton.") && path != "/baton.admin.v1.ClusterService/GetDiagnostics"
 }
 
 /// The full names of the gRPC services, such as `baton.v1.EventService`.

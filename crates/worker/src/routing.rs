@@ -38,12 +38,14 @@ impl Routing for NodeRouting {
         if self.system.is_removed() {
             return removed();
         }
-        let route =
-            self.shards.get(shard).map(|served| self.leader(&served.group, || format!("shard {shard} has no leader")));
+        let topology = self.system.topology();
+        // A replica that has left only waits for its delivery attempts, and no longer learns who leads.
+        let served =
+            self.shards.get(shard).filter(|it| !topology.has_left(shard, self.here.node, it.group.replica_id()));
+        let route = served.map(|served| self.leader(&served.group, || format!("shard {shard} has no leader")));
         if let Some(route @ (LeaderRoute::Local | LeaderRoute::Peer(_))) = route {
             return route;
         }
-        let topology = self.system.topology();
         // A replica that is moving here, or about to go, may know no leader.
         if let Some(route) = route.filter(|_| topology.replica_on(shard, self.here.node).is_some()) {
             return route;
@@ -109,7 +111,8 @@ impl Routing for NodeRouting {
 
     fn peers(&self) -> Vec<PeerNode> {
         let topology = self.system.topology();
-        topology.current_nodes().filter(|node| node.node != self.here.node).map(peer_node).collect()
+        let others = topology.current_nodes().filter(|node| node.node != self.here.node);
+        others.filter(|node| !topology.awaits_removal(node.node)).map(peer_node).collect()
     }
 }
 

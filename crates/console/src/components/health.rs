@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use baton_model::number::format_duration;
-use baton_wire::health::{self, Finding};
+use baton_wire::health;
 use baton_wire::kill_switch;
 use baton_wire::pb::admin::v1 as admin;
+use baton_wire::pb::admin::v1::Finding;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
 use maud::{Html, html};
@@ -105,8 +106,8 @@ impl HealthPanel {
     /// Renders each fault with the changes before it, followed by the [notices](Self::notices).
     pub(crate) fn alarms(&self, context: PageContext<'_>) -> Html {
         html! {
-            @for (index, Finding { text, since }) in self.findings.iter().enumerate() {
-                div.note.alarm.bad { p { (prose(text)) } (self.preceding_changes(&format!("alarm{index}"), since.map(|since| since.seconds))) }
+            @for (index, Finding { text, since_time, .. }) in self.findings.iter().enumerate() {
+                div.note.alarm.bad { p { (prose(text)) } (self.preceding_changes(&format!("alarm{index}"), since_time.map(|since| since.seconds))) }
             }
             (self.notices(context))
         }

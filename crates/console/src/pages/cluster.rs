@@ -93,7 +93,7 @@ fn node(node: &admin::Node, shards: &[admin::Shard], moving: &[&admin::Operation
             p {
                 b { "Node " (node.id) } " "
                 @if node.ready { span.pill.good { "ready" } } @else { span.pill.bad { "not ready" } } " "
-                span.soft { "leads " (count_with_noun(led as u64, "shard")) }
+                span.soft { "leads " (count_with_noun(led as u64, "shard")) @if node.voter { " · voter" } }
             }
             p.soft { bdi { (facts.into_iter().flatten().collect::<Vec<_>>().join(" · ")) } }
             @if !node.duty.is_empty() { p { bdi { (node.duty) } } }

@@ -39,7 +39,7 @@ fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Html {
         } }
         div.with-side {
             section.sheet {
-                @if plan.moves.is_empty() && plan.leads.is_empty() {
+                @if plan.moves.is_empty() && plan.leads.is_empty() && plan.split.is_none() {
                     div.empty {
                         h2 { "Nothing to do" }
                         p { "Replicas and leaders are already as balanced as possible." }
@@ -59,6 +59,12 @@ fn render_plan(context: PageContext<'_>, plan: &admin::Plan) -> Html {
                                     " node " (one.to)
                                 }
                                 span.soft { (one.reason) " · " (bytes(one.bytes)) }
+                            }
+                        }
+                        @if let Some(split) = &plan.split {
+                            li.apart {
+                                span { "Shard " (split.shard) " is split" }
+                                span.soft { (split.reason) " · " (bytes(split.bytes)) }
                             }
                         }
                         @for one in &plan.leads {

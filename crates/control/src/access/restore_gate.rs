@@ -20,6 +20,11 @@ impl RestoreGate {
         Self { system: Arc::downgrade(system), is_temporary: config.cluster.is_temporary }
     }
 
+    /// Whether this node was removed, so that its data is out of date.
+    pub(super) fn is_removed(&self) -> bool {
+        self.system.upgrade().is_some_and(|system| system.is_removed())
+    }
+
     /// Why the gate is closed, if it is.
     pub(super) fn reason(&self) -> Option<RestoreWait> {
         let system = self.system.upgrade()?;

@@ -22,15 +22,13 @@ const ROUND_TRIP_MAX: Duration = Duration::from_millis(400);
 pub struct ClockComparison {
     /// The machine time at which the first request was sent.
     pub began: Duration,
-    /// The median of all readings, including this node's.
+    /// The median of the readings.
     pub median: Timestamp,
 }
 
 impl ClockComparison {
-    /// Computes the median of this node's and its peers' readings. Returns `None` unless they cover a majority of the
-    /// cluster's `nodes`.
-    pub fn from_readings(began: Duration, own: Timestamp, peers: &[Timestamp], nodes: usize) -> Option<Self> {
-        let mut clocks: Vec<Timestamp> = peers.iter().copied().chain([own]).collect();
+    /// Computes the median of the readings. Returns `None` unless they cover a majority of the `nodes` that count.
+    pub fn from_readings(began: Duration, mut clocks: Vec<Timestamp>, nodes: usize) -> Option<Self> {
         if clocks.len() * 2 <= nodes {
             return None;
         }

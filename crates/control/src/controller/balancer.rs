@@ -1,5 +1,5 @@
-//! Starts replica moves automatically, on the leader of the system group (the Raft group for cluster-wide state).
-//! `baton_placement::balancer` decides when moves are needed.
+//! Starts replica moves and splits automatically, on the leader of the system group (the Raft group for cluster-wide state).
+//! `baton_placement::balancer` decides when they are needed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,20 +7,23 @@ use std::time::Duration;
 
 use baton_model::ids::NodeId;
 use baton_placement::balancer::{BalancerAction, BalancerState, ClusterView};
+use baton_placement::split::PlannedSplit;
 use baton_rpc::audit_actor::AuditActor;
 use tokio::time::sleep;
 
 use crate::system::SystemGroup;
 use crate::system::audit::AuditedCall;
 use crate::system::topology::Topology;
+use crate::system::update::TopologyUpdate;
+use crate::system::update::splitting::SplitTarget;
 
 /// Much shorter than the minimum `patience_ms`, the time for which a problem must last before the balancer acts.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The name under which the balancer's moves are recorded.
-const AUDIT_ACTOR: &str = "balancer";
+pub(super) const AUDIT_ACTOR: &str = "balancer";
 
-/// Rebalances the cluster and replaces lost nodes whenever this node leads the system group.
+/// Rebalances the cluster and repairs the replicas of lost nodes whenever this node leads the system group.
 pub async fn balance(system: Arc<SystemGroup>) {
     let mut state_by_term: Option<(u64, BalancerState)> = None;
     loop {
@@ -32,40 +35,44 @@ pub async fn balance(system: Arc<SystemGroup>) {
             state_by_term = None;
             continue;
         };
-        system.replace_nodes().await;
         // Observations from an earlier Raft term are discarded.
         let before = state_by_term.take().filter(|(known, _)| *known == term);
         let (_, state) = state_by_term.insert(before.unwrap_or((term, BalancerState::default())));
-        let Some(BalancerAction { lost, scope }) = evaluate(&system, &topology, led_for, state) else { continue };
-        match system
-            .administer(AuditedCall::new(audit_action(&lost), &AuditActor::component(AUDIT_ACTOR)), |update| {
-                update.balance(&lost, scope, AUDIT_ACTOR)
-            })
-            .await
-        {
-            Ok(begun) => tracing::info!(?lost, operations = begun.len(), "the balancer started moving replicas"),
-            Err(error) => tracing::debug!(%error, "the balancer could not start moving replicas; will retry"),
-        }
+        act(&system, &topology, led_for, state).await;
     }
 }
 
-/// Returns the plan that should start now, if any.
-fn evaluate(
-    system: &SystemGroup,
-    topology: &Topology,
-    led_for: Duration,
-    state: &mut BalancerState,
-) -> Option<BalancerAction> {
-    let silence = system.silence(topology);
+/// Starts what is due now, if anything.
+async fn act(system: &SystemGroup, topology: &Topology, led_for: Duration, state: &mut BalancerState) {
     let layout = topology.observed_layout(system.observed(topology));
-    let moving = topology.operations.values().any(|operation| operation.state.may_change_membership())
-        || topology.splits.values().any(|split| !split.state.is_finished());
-    let patience = Duration::from_millis(topology.balancer.patience_ms.into());
-    state.evaluate(
-        led_for,
-        patience,
-        ClusterView { layout: &layout, version: topology.placement_version(), silence, has_running_moves: moving },
-    )
+    let split = system.next_split(topology, &layout);
+    let view = ClusterView {
+        layout: &layout,
+        version: topology.placement_version(),
+        silence: system.silence(topology),
+        has_running_moves: topology.operations.values().any(|operation| operation.state.may_change_membership())
+            || topology.splits.values().any(|split| !split.state.is_finished()),
+        split: split.map(|split| split.shard),
+    };
+    let call = |action: String| AuditedCall::new(action, &AuditActor::component(AUDIT_ACTOR));
+    let started = match (state.evaluate(led_for, topology.balancer.patience(), view), split) {
+        (Some(BalancerAction::Move { lost, scope }), _) => {
+            let balance = |update: &mut TopologyUpdate| Ok(update.balance(&lost, scope, AUDIT_ACTOR)?.len());
+            system.administer(call(audit_action(&lost)), balance).await
+        }
+        (Some(BalancerAction::Split), Some(PlannedSplit { shard, reason })) => {
+            let split = |update: &mut TopologyUpdate| {
+                update.refuse_while_paused()?;
+                Ok(update.request_splits(SplitTarget::Shard(shard), AUDIT_ACTOR)?.len())
+            };
+            system.administer(call(format!("split shard {shard}, because {reason}")), split).await
+        }
+        _ => return,
+    };
+    match started {
+        Ok(operations) => tracing::info!(operations, "the balancer started operations"),
+        Err(error) => tracing::debug!(%error, "the balancer could not start its operations; will retry"),
+    }
 }
 
 /// Describes the balancer's action for the audit log.

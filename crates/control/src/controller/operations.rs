@@ -10,14 +10,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
-use baton_placement::observed::MoveTargetError;
+use baton_placement::observed::{MoveTargetError, ObservedState};
 use baton_placement::operation::{
     GroupView, MembershipStep, MoveAction, MoveOperation, MoveState, OperationId, SnapshotProgress, next_action,
 };
+use baton_placement::schedule::due_operations;
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::membership_step::{ShardReplicaReport, request_step};
-use baton_storage::records::{NodeRecord, NodeRestriction};
+use baton_storage::records::NodeRecord;
 use futures::future::{BoxFuture, join_all};
 use jiff::SignedDuration;
 use tokio::time::Instant;
@@ -138,7 +139,10 @@ impl PlacementController {
             tokio::time::sleep(POLL_INTERVAL).await;
 
             let topology = self.system.topology();
-            let due = due_operations(&topology, |operation| self.is_stuck(operation));
+            let is_idle = topology.operations.values().all(|operation| operation.state.is_finished());
+            let observed = if is_idle { ObservedState::default() } else { self.system.observed(&topology) };
+            let due =
+                due_operations(topology.operations.values(), &topology.balancer, &observed, |it| self.is_stuck(it));
             let is_split = |id: &OperationId| topology.splits.get(id).is_some_and(|split| !split.state.is_finished());
             self.waits.lock().retain(|id, _| is_split(id) || due.iter().any(|operation| operation.id == *id));
             join_all(due.iter().map(|operation| self.drive(operation, &topology))).await;
@@ -206,30 +210,18 @@ impl PlacementController {
         !waits_for.is_empty() && !is_progressing && self.time_in_state(operation) > STUCK_AFTER
     }
 
-    /// Marks an operation as done if its old replica has been deleted. The error says what it is waiting for.
-    ///
-    /// For a decommissioned node, done means that the node can be removed. So the deletion is not awaited if the node
-    /// is unreachable, but the other nodes must have a current suppression list.
+    /// Marks an operation as done if its old replica has been deleted. The error says what it is waiting for. A node that
+    /// has become unreachable deletes the replica when it returns.
     async fn finish_deletion(&self, operation: &MoveOperation, topology: &Topology) -> Result<(), String> {
-        let from = operation.from.and_then(|from| Some((from, topology.nodes.get(&from.node)?)));
-        if let Some((from, node)) = from {
-            let is_decommissioning = topology
-                .restrictions
-                .get(&from.node)
-                .is_some_and(|record| record.restriction == NodeRestriction::Decommissioning);
-            if !is_decommissioning || !self.system.silent_nodes(topology).contains(&from.node) {
-                let response = self.request_step(node, operation.shard, MembershipStep::Inspect, STATUS_TIMEOUT).await;
-                let response = response.map_err(|reason| {
-                    format!("the old replica will be deleted when node {} is reachable again: {reason}", from.node)
-                })?;
-                if response.replica == Some(from.replica) {
-                    return Err(format!("node {} is deleting the old replica", from.node));
-                }
-            }
-            if is_decommissioning
-                && let Some(other) = self.list.nodes_behind().await.iter().find(|other| **other != from.node)
-            {
-                return Err(format!("node {other} does not have an up-to-date copy of the suppression list yet"));
+        let from = operation.from.filter(|from| !self.system.silent_nodes(topology).contains(&from.node));
+        if let Some((from, node)) = from.and_then(|from| Some((from, topology.nodes.get(&from.node)?))) {
+            let response = self.request_step(node, operation.shard, MembershipStep::Inspect, STATUS_TIMEOUT).await;
+            let response = response.map_err(|reason| format!("node {} is not responding: {reason}", from.node))?;
+            if response.replica == Some(from.replica) {
+                return Err(format!(
+                    "node {} is finishing its delivery attempts, and then deletes the old replica",
+                    from.node
+                ));
             }
         }
         self.write(|update| update.set_operation_state(operation, MoveState::Done)).await.map(|_| ())
@@ -273,98 +265,9 @@ impl PlacementController {
     }
 }
 
-/// Returns the operations to advance in this round: the first membership change of each shard, up to the concurrency
-/// limits of the cluster and of each node. Operations that are stuck, or only await the deletion of old data, do not
-/// count towards the limits.
-fn due_operations(topology: &Topology, is_stuck: impl Fn(&MoveOperation) -> bool) -> Vec<MoveOperation> {
-    let busy_max = topology.balancer.moves_at_once;
-    let busy_on_node_max = topology.balancer.moves_per_node;
-    let mut shards = BTreeSet::new();
-    let mut busy = 0;
-    let mut busy_on = BTreeMap::<NodeId, u32>::new();
-    let mut open: Vec<_> = topology.operations.values().filter(|operation| !operation.state.is_finished()).collect();
-    // Operations that have started take precedence over pending ones.
-    open.sort_by_key(|operation| operation.state == MoveState::Pending);
-    open.retain(|operation| {
-        if !operation.state.may_change_membership() {
-            return true;
-        }
-        let is_stuck = is_stuck(operation);
-        let nodes = || operation.from.map(|from| from.node).into_iter().chain([operation.to.node]);
-        let has_room =
-            busy < busy_max && nodes().all(|node| busy_on.get(&node).is_none_or(|on| *on < busy_on_node_max));
-        // Even an operation that is over the limit blocks the later ones of its shard, because they build on its
-        // result.
-        let is_due = shards.insert(operation.shard) && (is_stuck || has_room);
-        if is_due && !is_stuck {
-            busy += 1;
-            nodes().for_each(|node| *busy_on.entry(node).or_default() += 1);
-        }
-        is_due
-    });
-    open.into_iter().cloned().collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use baton_model::ids::ReplicaId;
-    use baton_placement::balancer::BalancerSettings;
-    use baton_placement::operation::ReplicaLocation;
-    use jiff::Timestamp;
-
     use super::*;
-
-    fn operation(id: u64, shard: u32, state: MoveState) -> MoveOperation {
-        MoveOperation {
-            id: OperationId(id),
-            shard: ShardId(shard),
-            from: None,
-            to: ReplicaLocation { replica: ReplicaId(id), node: NodeId(id) },
-            leads: false,
-            state,
-            cancelled: false,
-            target_lost: false,
-            by: String::new(),
-            begun_at: Timestamp::UNIX_EPOCH,
-            changed_at: Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    #[test]
-    fn one_operation_runs_per_shard_and_waiting_ones_do_not_count_towards_the_limit() {
-        let mut operations = vec![operation(1, 0, MoveState::CatchingUp), operation(2, 0, MoveState::Pending)];
-        operations.extend((3..9).map(|id| operation(id, u32::try_from(id).unwrap(), MoveState::Pending)));
-        operations.extend([operation(9, 20, MoveState::Deleting), operation(10, 21, MoveState::Done)]);
-        let operations = operations.into_iter().map(|operation| (operation.id, operation)).collect();
-        let topology = Topology { operations, ..Topology::default() };
-        let ids = |due: Vec<MoveOperation>| due.iter().map(|operation| operation.id.0).collect::<Vec<_>>();
-        assert_eq!(ids(due_operations(&topology, |_| false)), [1, 9, 3, 4, 5]);
-        assert_eq!(ids(due_operations(&topology, |operation| operation.id.0 < 4)), [1, 9, 3, 4, 5, 6, 7]);
-        let throttled =
-            Topology { balancer: BalancerSettings { moves_at_once: 1, ..BalancerSettings::default() }, ..topology };
-        assert_eq!(ids(due_operations(&throttled, |_| false)), [1, 9]);
-    }
-
-    #[test]
-    fn per_node_limit_applies_and_started_operations_come_first() {
-        let to = |node: u64, operation: MoveOperation| MoveOperation {
-            to: ReplicaLocation { node: NodeId(node), ..operation.to },
-            ..operation
-        };
-        let operations = [
-            to(8, operation(1, 0, MoveState::Pending)),
-            to(8, operation(2, 1, MoveState::Pending)),
-            to(9, operation(3, 2, MoveState::Pending)),
-            to(8, operation(4, 3, MoveState::CatchingUp)),
-            // This one is within the limits, but must wait for operation 2 on the same shard, which is not.
-            to(7, operation(5, 1, MoveState::Pending)),
-        ];
-        let operations = operations.into_iter().map(|operation| (operation.id, operation)).collect();
-        let balancer = BalancerSettings { moves_per_node: 2, ..BalancerSettings::default() };
-        let topology = Topology { operations, balancer, ..Topology::default() };
-        let ids = due_operations(&topology, |_| false).iter().map(|operation| operation.id.0).collect::<Vec<_>>();
-        assert_eq!(ids, [4, 1, 3]);
-    }
 
     #[test]
     fn transfer_rate_is_measured_from_the_first_sample() {

@@ -4,6 +4,9 @@
 //! The node keeps requesting both leaders' applied indices. Once a copy has reached that index, it is *confirmed*: it
 //! contains every write acknowledged before the request was *sent*. Heartbeats cannot prove this, because old ones
 //! arrive late after a pause or on a congested link.
+//!
+//! Without a leader, a copy is still good enough for transactional messages if the voters that respond prove that no
+//! write has been acknowledged elsewhere. A minority cannot prove that, and sends nothing.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,8 +17,10 @@ use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitches;
 use baton_model::send::Category;
+use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::peer::suppressions::{GroupConfirmation, confirm};
+use baton_storage::records::rebuilds::{SystemRebuildRecord, system_rebuild, system_rebuild_write};
 use baton_storage::records::suppression_list::{self as rows, ListGroup};
 use baton_storage::records::{NodeRecord, cluster, kill_switches, kill_switches_write};
 use futures::future::{join, join_all};
@@ -41,7 +46,7 @@ const ROUNDS_IN_FLIGHT_MAX: usize = 16;
 /// How long one step of a confirmation may take.
 const STEP_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A group counts as having no quorum once no reachable node has seen a leader for this long, which allows for several
+/// A group counts as having no quorum once its voters have not seen a leader for this long, which allows for several
 /// elections.
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(5);
 
@@ -120,13 +125,12 @@ impl SuppressionList {
 
     /// Returns whether the copies are current and complete enough to send a message of this category.
     pub fn allows(&self, category: Category) -> bool {
-        self.freshness.borrow().allows(category) && !self.system.topology().holds_messages()
+        self.freshness.borrow().allows(category) && !self.system.holds_messages()
     }
 
     /// Waits until a message of this category may be sent.
     pub async fn wait_until_allowed(&self, category: Category) {
-        let is_allowed =
-            |freshness: &ListFreshness| freshness.allows(category) && !self.system.topology().holds_messages();
+        let is_allowed = |freshness: &ListFreshness| freshness.allows(category) && !self.system.holds_messages();
         // The sender lives as long as `self`.
         let _ = self.freshness.subscribe().wait_for(is_allowed).await;
     }
@@ -139,7 +143,9 @@ impl SuppressionList {
 
     /// Explains to operators why messages wait while the copies are unconfirmed or incomplete.
     pub fn staleness_reason(&self) -> &'static str {
-        if self.is_confirmed() && self.system.topology().holds_messages() {
+        if self.system.is_removed() {
+            "this node was removed from the cluster"
+        } else if self.is_confirmed() && self.system.holds_messages() {
             "the cluster waits for its archive or its release, or has been replaced: see `baton cluster health`"
         } else if self.is_confirmed() && self.is_incomplete() {
             "the job `earlier-opt-outs` is adding stored opt-outs to the suppression list: only transactional messages \
@@ -222,6 +228,7 @@ impl SuppressionList {
             awaits_archive: self.system.topology().archive_check.is_awaited()
                 || self.freshness.borrow().is_out_of_touch(),
             applied: group.applied().borrow().unwrap_or(0),
+            last_entry: Some(group.last_entry()),
             ..GroupConfirmation::default()
         };
         if !leads(&group)
@@ -233,7 +240,12 @@ impl SuppressionList {
         let index = *group.applied().borrow();
         let read = |records: &dyn Records| {
             let format = cluster(records)?.map(|cluster| DataFormat(cluster.format));
-            Ok(digest(format, &kill_switches(records)?, rows::group(records)?.as_ref()))
+            Ok(digest(
+                format,
+                &kill_switches(records)?,
+                rows::group(records)?.as_ref(),
+                system_rebuild(records)?.as_ref(),
+            ))
         };
         let digest = if for_list { Ok(0) } else { self.system.read(read).await };
         digest.map_or(unconfirmed, |digest| GroupConfirmation { index, digest, ..unconfirmed })
@@ -251,8 +263,7 @@ impl SuppressionList {
         let lacks_quorum = is_from_leader && !response.has_quorum;
         self.leader_lacks_quorum[usize::from(for_list)].store(lacks_quorum, Ordering::Relaxed);
         let as_of = match response {
-            GroupConfirmation { index: None, .. } if self.any_node_sees_leader(group, for_list).await => None,
-            GroupConfirmation { index: None, .. } if self.was_ever_complete(group) => {
+            GroupConfirmation { index: None, .. } if self.is_latest_without_quorum(group, for_list).await => {
                 return CopyStatus::WithoutQuorum;
             }
             GroupConfirmation { index: None, .. } => None,
@@ -290,21 +301,34 @@ impl SuppressionList {
         self.freshness.borrow().as_of.is_none() && self.group().is_none_or(is_arriving)
     }
 
-    /// Returns the nodes that respond but have no current copy, such as a new one that is still receiving the list.
-    pub async fn nodes_behind(&self) -> Vec<NodeId> {
+    /// Checks that `leaving` is not needed for its copy. That is so unless another node responds but has no current copy,
+    /// such as a new one that is still receiving the list.
+    pub async fn check_copies_besides(&self, leaving: NodeId) -> Result<(), ClusterError> {
         let topology = self.system.topology();
         let poll = async |node: &NodeRecord| {
             let response = confirm(&self.peers, &node.peer_address, true, 2 * STEP_TIMEOUT).await.ok()?;
             (!response.is_current).then_some(node.node)
         };
-        let responses = topology.current_nodes().filter(|_| startable_group(&topology).is_some()).map(poll);
-        join_all(responses).await.into_iter().flatten().collect()
+        let others =
+            topology.current_nodes().filter(|node| node.node != leaving && startable_group(&topology).is_some());
+        match join_all(others.map(poll)).await.into_iter().flatten().next() {
+            Some(node) => Err(ClusterError::not_yet(format!(
+                "node {node} does not have an up-to-date copy of the suppression list yet: wait for it to catch up"
+            ))),
+            None => Ok(()),
+        }
     }
 
     fn has_digest(&self, leader_digest: u64) -> bool {
         let topology = self.system.topology();
         !reads_system(&topology)
-            && leader_digest == digest(topology.format(), &topology.kill_switches, topology.list_group.as_ref())
+            && leader_digest
+                == digest(
+                    topology.format(),
+                    &topology.kill_switches,
+                    topology.list_group.as_ref(),
+                    topology.system_rebuild.as_ref(),
+                )
     }
 
     /// Returns whether the group has a quorum. Also considers the leader's own report, because a leader that has lost
@@ -313,17 +337,30 @@ impl SuppressionList {
         group.has_quorum() && !self.leader_lacks_quorum[usize::from(for_list)].load(Ordering::Relaxed)
     }
 
-    /// Returns whether this node, or any reachable one, is in contact with a leader that has a quorum.
-    async fn any_node_sees_leader(&self, group: &GroupHandle, for_list: bool) -> bool {
-        if self.has_quorum(group, for_list) {
-            return true;
+    /// Returns whether the group certainly has no leader, and the local copy has every write that it has acknowledged.
+    async fn is_latest_without_quorum(&self, group: &GroupHandle, for_list: bool) -> bool {
+        let members = group.members();
+        if self.has_quorum(group, for_list) || members.joint {
+            return false;
         }
-        let topology = self.system.topology();
-        let others = topology.nodes.values().filter(|node| node.node != self.system.node());
-        let responses =
-            join_all(others.map(|node| confirm(&self.peers, &node.peer_address, for_list, STEP_TIMEOUT))).await;
-        responses.into_iter().flatten().any(|response| response.has_quorum)
+        let ask = async |voter| {
+            if voter == &group.replica_id() {
+                return Some(self.confirmation(for_list).await);
+            }
+            confirm(&self.peers, &members.all.get(voter)?.address, for_list, STEP_TIMEOUT).await.ok()
+        };
+        let responses = join_all(members.voters.iter().map(ask)).await;
+        let last = group.last_entry();
+        *group.applied().borrow() == Some(last.1) && rules_out_other_writes(last, &responses)
     }
+}
+
+/// Returns whether the voters' responses show that nothing after the `last` entry is committed, or can be now. Every
+/// commit needs a majority, so at least half of the voters must follow no leader and have no later entry.
+fn rules_out_other_writes(last: (u64, u64), voters: &[Option<GroupConfirmation>]) -> bool {
+    let responses = || voters.iter().flatten();
+    2 * responses().count() >= voters.len().max(1)
+        && responses().all(|voter| !voter.has_quorum && voter.last_entry.is_some_and(|theirs| theirs <= last))
 }
 
 fn is_recent(confirmation: Option<Instant>) -> bool {
@@ -335,8 +372,17 @@ fn reads_system(topology: &Topology) -> bool {
 }
 
 /// Hashes the parts of the system group's state that affect sending.
-fn digest(format: Option<DataFormat>, switches: &KillSwitches, list: Option<&ListGroup>) -> u64 {
+fn digest(
+    format: Option<DataFormat>,
+    switches: &KillSwitches,
+    list: Option<&ListGroup>,
+    rebuild: Option<&SystemRebuildRecord>,
+) -> u64 {
     let rows = std::iter::once(kill_switches_write(switches)).chain(list.map(rows::group_write));
+    let rows = rows.chain(rebuild.map(system_rebuild_write));
     let seed = format.map_or(0, |format| format.0.into());
     rows.filter_map(|row| row.value).fold(seed, |hash, value| xxh3_64_with_seed(&value, hash))
 }
+
+#[cfg(test)]
+mod tests;

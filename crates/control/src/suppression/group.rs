@@ -14,6 +14,7 @@ use baton_consensus::group::membership::MembershipChangeError;
 use baton_consensus::state_machine::generations::{GroupId, ReplicaStore};
 use baton_model::ids::{NodeId, ReplicaId};
 use baton_placement::observed::RaftGroup;
+use baton_storage::records::NodeRestriction;
 use baton_storage::records::suppression_list::ListGroup;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -34,8 +35,8 @@ const START_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a call waits for the local replica to start.
 const START_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// How long the removal of a node waits for the list's membership to reflect it.
-const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(3);
+/// How long a call waits for a node to lose its vote. The node may first have to transfer its leadership.
+const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(8);
 
 impl SuppressionList {
     /// Starts the local replica, if the group may run and the replica is not running yet.
@@ -115,7 +116,7 @@ impl SuppressionList {
         self.group().ok_or_else(|| SuppressionError::new("it has not started on this node"))
     }
 
-    /// Waits a few seconds for a removed node to lose its vote, so that it can be stopped.
+    /// Waits a few seconds for a node to lose its vote, so that it can be stopped. The system group goes first.
     pub async fn wait_for_voter_removal(&self, node: NodeId) {
         let votes = |group: GroupHandle| {
             let members = group.members();
@@ -149,7 +150,12 @@ impl SuppressionList {
         let system_members = self.system.group().members();
         let is_ready = system_members.voters.difference(&members.voters).all(|replica| is_caught_up(group, *replica));
         // While the system group is still adding voters, the list keeps those that it has.
-        let is_complete = system_members.voters.len() >= members.voters.len().min(3);
+        let is_leaving = |replica: &ReplicaId| {
+            let restriction = members.all.get(replica).and_then(|member| topology.restriction(member.node));
+            restriction == Some(NodeRestriction::Decommissioning)
+        };
+        let staying = members.voters.iter().filter(|replica| !is_leaving(replica)).count();
+        let is_complete = system_members.voters.len() >= staying.min(3);
         let is_settled = system_members.committed && !system_members.joint && is_complete;
         let wanted = &(if is_ready && is_settled { system_members.voters } else { members.voters.clone() }) - &removed;
         if !wanted.is_empty() && wanted != members.voters {

@@ -95,7 +95,7 @@ impl SuppressionList {
             }
         }
         let is_reassigned = self.group().is_some() && self.is_device_reassigned(delivery).await?;
-        if !freshness.allows(contact.category) || topology.holds_messages() {
+        if !freshness.allows(contact.category) || topology.holds_messages() || self.system.is_removed() {
             return Err(ScreeningRefusal::Later(self.staleness_reason().to_owned()));
         }
         if is_reassigned {

@@ -139,6 +139,7 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         merge,
         retention,
         rebuilds,
+        system_rebuild,
         job_runs: _,
         archive: _,
         archive_check: _,
@@ -156,9 +157,11 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         )
     });
     let node_configs: Vec<_> = node_configs.collect();
-    let nodes = nodes
-        .keys()
-        .map(|node| (format!("node {node}"), restrictions.get(node).map_or("active".to_owned(), describe_restriction)));
+    let nodes = nodes.keys().map(|node| {
+        let duty = restrictions.get(node).map_or("active".to_owned(), describe_restriction);
+        let lost = placement.lost_since.get(node).map_or_default(|since| format!(", lost since {since}"));
+        (format!("node {node}"), format!("{duty}{lost}"))
+    });
     let shards = shards.values().map(|record| {
         let replicas = numbers(&mut record.replicas.iter().map(|placed| placed.node));
         let pin = placement.pins.iter().find(|pin| pin.shard == record.shard);
@@ -171,6 +174,10 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
     descriptions.extend(node_configs);
     descriptions.extend(splits.values().filter(|one| !one.state.is_finished()).map(describe_split));
     descriptions.extend(rebuilds.values().map(describe_rebuild));
+    descriptions.extend(system_rebuild.iter().map(|rebuild| {
+        let state = if rebuild.is_released { "released" } else { "holds all messages" };
+        ("rebuild of the system group".to_owned(), state.to_owned())
+    }));
     descriptions.extend(cluster.iter().flat_map(describe_settings));
     descriptions.extend(describe_identity_settings(merge, *retention, scrubs.erase_days));
     descriptions
@@ -278,8 +285,8 @@ fn describe_operation(operation: &MoveOperation) -> String {
     format!("shard {shard}{from} to node {}: {}{cancelled}", to.node, state.as_str())
 }
 
-fn describe_balancer(balancer: &BalancerSettings) -> [(String, String); 5] {
-    let BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+fn describe_balancer(balancer: &BalancerSettings) -> [(String, String); 7] {
+    let BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second, .. } = balancer;
     let paused = paused.as_ref().map_or_else(
         || "running".to_owned(),
         |pause| format!("paused by {} until {}{}", pause.by, pause.until, reason_suffix(&pause.reason)),
@@ -291,6 +298,8 @@ fn describe_balancer(balancer: &BalancerSettings) -> [(String, String); 5] {
         ("max concurrent moves", moves_at_once.to_string()),
         ("max concurrent moves per node", moves_per_node.to_string()),
         ("snapshot rate", rate),
+        ("remove after", format!("{:#}", SignedDuration::from_millis(balancer.removal_grace_ms().into()))),
+        ("split above", format!("{} MiB", balancer.split_above_mib())),
     ];
     descriptions.map(|(what, value)| (what.to_owned(), value))
 }

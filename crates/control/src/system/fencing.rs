@@ -61,11 +61,19 @@ impl Topology {
 
     /// Whether no message may leave, because the cluster may lack opt-outs that another copy has.
     pub fn holds_messages(&self) -> bool {
-        self.archive_check.is_awaited() || self.catch_up().is_some() || self.successor().is_some()
+        self.archive_check.is_awaited()
+            || self.catch_up().is_some()
+            || self.successor().is_some()
+            || self.unreleased_system_rebuild().is_some()
     }
 }
 
 impl SystemGroup {
+    /// Whether this node may send no message, because the cluster holds them or has removed it.
+    pub(crate) fn holds_messages(&self) -> bool {
+        self.topology().holds_messages() || self.is_removed()
+    }
+
     /// Records for good that another cluster has replaced this one.
     pub async fn record_successor(&self, cluster: &str) -> Result<(), ClusterError> {
         self.record_job_run(SUCCESSOR.0, SUCCESSOR.1, cluster).await

@@ -1,7 +1,7 @@
 //! Collects the [observed state](ObservedState) of the cluster: each node's reachability, free disk space and replicas.
 //! Nodes poll each other for it every second.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -92,17 +92,43 @@ impl SystemGroup {
     pub fn observed(&self, topology: &Topology) -> ObservedState {
         let mut statuses = self.peers.statuses();
         statuses.insert(self.node, self.own_status());
+        topology.complete_observed(ObservedState {
+            unreachable: self.unreachable(topology),
+            statuses,
+            voters: self.voters(),
+            ..ObservedState::default()
+        })
+    }
+
+    /// The nodes that vote in the system group and in the suppression list, according to the local replicas.
+    pub fn voters(&self) -> BTreeMap<RaftGroup, BTreeSet<NodeId>> {
         let voters_of = |name: RaftGroup| {
             let members = self.local.groups.group(GroupId(name.number()))?.members();
             Some((name, members.voters.iter().filter_map(|voter| Some(members.all.get(voter)?.node)).collect()))
         };
-        let voters = [RaftGroup::System, RaftGroup::SuppressionList].into_iter().filter_map(voters_of).collect();
-        topology.complete_observed(ObservedState {
-            unreachable: self.unreachable(topology),
-            statuses,
-            voters,
-            ..ObservedState::default()
-        })
+        [RaftGroup::System, RaftGroup::SuppressionList].into_iter().filter_map(voters_of).collect()
+    }
+
+    /// Returns the members that have a replica of a shard or a vote, or all members until the shards exist.
+    pub fn active_nodes(&self, topology: &Topology) -> BTreeSet<NodeId> {
+        let placed = topology.shards.values().flat_map(|shard| &shard.replicas).map(|placed| placed.node);
+        let needed: BTreeSet<_> = placed.chain(self.voters().into_values().flatten()).collect();
+        let members = topology.current_nodes().map(|node| node.node);
+        members.filter(|node| topology.shards.is_empty() || needed.contains(node)).collect()
+    }
+
+    /// Asks the seeds whether this node was removed, whenever it reaches no leader. A node that returns with an old disk
+    /// may know only members that are gone as well.
+    pub async fn ask_seeds(self: Arc<Self>, seeds: Vec<String>) {
+        while !self.is_removed() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let ask = |seed| read_clock(&self.local.channels, NodeId::default(), seed, RESPONSE_TIMEOUT);
+            let responses =
+                join_all(seeds.iter().filter(|_| self.leader().is_none()).map(|seed| ask(seed.as_str()))).await;
+            if responses.iter().any(|response| response.as_ref().is_err_and(|error| error.removed)) {
+                self.mark_removed();
+            }
+        }
     }
 
     /// Polls the peers periodically. Only needed if clocks are not compared, because the comparison also polls.
@@ -116,7 +142,7 @@ impl SystemGroup {
     /// Asks all nodes for their status now.
     pub async fn poll_peers(&self) {
         let topology = self.topology();
-        self.peers.forget_removed(&topology);
+        self.peers.follow_members(&topology, &self.active_nodes(&topology));
         join_all(topology.current_nodes().filter(|node| node.node != self.node).map(|node| self.poll(node))).await;
     }
 
@@ -173,13 +199,15 @@ impl SystemGroup {
 }
 
 impl Topology {
-    /// Adds the stored facts to `observed`: the voters of each shard, and the nodes in maintenance.
+    /// Adds the stored facts to `observed`: the voters of each shard, and the nodes in maintenance. A voter whose node
+    /// was removed counts as unreachable.
     pub(super) fn complete_observed(&self, mut observed: ObservedState) -> ObservedState {
         for shard in self.shards.values() {
             observed
                 .voters
                 .insert(RaftGroup::Shard(shard.shard), shard.replicas.iter().map(|placed| placed.node).collect());
         }
+        observed.unreachable.extend(observed.voters.values().flatten().filter(|node| self.was_removed(**node)));
         let in_maintenance =
             self.restrictions.values().filter(|record| record.restriction == NodeRestriction::Maintenance);
         ObservedState { in_maintenance: in_maintenance.map(|record| record.node).collect(), ..observed }

@@ -11,8 +11,9 @@ use std::time::Duration;
 
 use baton_consensus::group::GroupHandle;
 use baton_consensus::type_config::MemberLocation;
-use baton_model::ids::{ReplicaId, ShardId};
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::ClusterLayout;
+use baton_placement::loss::MAINTENANCE_FACTOR;
 use baton_placement::operation::LAG_ENTRIES_MAX;
 use baton_placement::plan::plan;
 use baton_placement::voters::{ReplicaRole, VoterCandidate, next_voters};
@@ -65,7 +66,7 @@ impl SystemGroup {
         if let Some(removed) = members.all.keys().find(|replica| !topology.nodes.is_empty() && !is_known(replica)) {
             return self.remove_replica(*removed, members.voters).await;
         }
-        if let Some(voters) = self.next_voters(&topology, &members.voters) {
+        if let Some(voters) = next_voters(&self.voter_candidates(&topology, &members.voters)) {
             tracing::info!(before = ?members.voters, now = ?voters, "changing the voters of the system group");
             self.group().change_voters(voters).await?;
         }
@@ -104,39 +105,47 @@ impl SystemGroup {
         Ok(self.group().remove_learner(replica).await?)
     }
 
-    /// Returns the next set of voters, or `None` if no change is needed.
-    fn next_voters(&self, topology: &Topology, voters: &BTreeSet<ReplicaId>) -> Option<BTreeSet<ReplicaId>> {
+    /// Returns whether a voter's vote would pass to another node if it were in maintenance.
+    pub fn can_pass_vote(&self, node: NodeId) -> bool {
+        let topology = self.topology();
+        let Some(replica) = topology.nodes.get(&node).map(|record| record.system_replica) else { return false };
+        let mut candidates = self.voter_candidates(&topology, &self.group().members().voters);
+        let Some(voter) = candidates.iter_mut().find(|it| it.replica == replica && it.role >= ReplicaRole::Leader)
+        else {
+            return false;
+        };
+        voter.role = ReplicaRole::AbsentVoter;
+        next_voters(&candidates).is_some_and(|voters| !voters.contains(&replica))
+    }
+
+    /// Returns the `voters`, and the learners that may become one.
+    fn voter_candidates<'t>(&self, topology: &'t Topology, voters: &BTreeSet<ReplicaId>) -> Vec<VoterCandidate<'t>> {
         let silence = self.silence(topology);
         let unreachable = self.silent_nodes(topology);
-        let layout = topology.layout();
-        let patience = Duration::from_millis(topology.balancer.patience_ms.into());
-        let replicas = layout.replica_counts();
-        let candidates = topology.nodes.values().map(|node| {
+        let replicas = topology.layout().replica_counts();
+        let candidates = topology.nodes.values().filter_map(|node| {
             let replica = node.system_replica;
-            let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
-            let restriction = topology.restrictions.get(&node.node).map(|record| record.restriction);
+            let restriction = topology.restriction(node.node);
+            let in_maintenance = restriction == Some(NodeRestriction::Maintenance);
             let is_decommissioning = restriction == Some(NodeRestriction::Decommissioning);
             let is_unreachable = unreachable.contains(&node.node);
+            let lost_after = topology.balancer.patience() * if in_maintenance { MAINTENANCE_FACTOR } else { 1 };
+            let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= lost_after);
             let role = match voters.contains(&replica) {
                 true if node.node == self.node() => ReplicaRole::Leader,
-                // A node in maintenance is expected back.
-                true if restriction == Some(NodeRestriction::Maintenance) => ReplicaRole::Voter,
                 true if is_lost || (is_decommissioning && is_unreachable) => ReplicaRole::LostVoter,
-                true if is_unreachable => ReplicaRole::AbsentVoter,
+                true if is_unreachable || in_maintenance => ReplicaRole::AbsentVoter,
                 true if is_decommissioning => ReplicaRole::LeavingVoter,
                 true => ReplicaRole::Voter,
-                false
-                    if !is_decommissioning
-                        && is_caught_up(self.group(), replica)
-                        && self.peers.is_reached_by(node.node) =>
-                {
+                false if is_unreachable || restriction.is_some() => return None,
+                false if is_caught_up(self.group(), replica) && self.peers.is_reached_by(node.node) => {
                     ReplicaRole::Learner
                 }
                 false => ReplicaRole::LaggingLearner,
             };
-            VoterCandidate { replica, zone: &node.zone, role, has_shards: replicas[&node.node] > 0 }
+            Some(VoterCandidate { replica, zone: &node.zone, role, has_shards: replicas[&node.node] > 0 })
         });
-        next_voters(&candidates.collect::<Vec<_>>())
+        candidates.collect()
     }
 
     async fn place_shards(&self) -> Result<(), ReconcileError> {

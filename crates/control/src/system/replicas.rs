@@ -1,7 +1,5 @@
 //! Queries about which node has which replica, both now and after all *operations* (replica moves) have ended.
 
-use std::collections::BTreeSet;
-
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::{ClusterLayout, NodeSpec};
 use baton_placement::observed::ObservedState;
@@ -14,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::topology::Topology;
 
 impl Topology {
-    /// Returns a version that grows with every stored change that could alter a rebalancing plan.
+    /// Returns a version that grows with every stored change of the [layout](Self::layout).
     pub fn placement_version(&self) -> u64 {
         self.placement.version + self.cluster.as_ref().map_or(0, |cluster| cluster.next_node)
     }
@@ -35,14 +33,14 @@ impl Topology {
         let moves: Vec<_> = plan.moves.iter().map(|it| (it.shard.0, it.from.map(|node| node.0), it.to.0)).collect();
         let leaders: Vec<_> = plan.leaders.iter().map(|(shard, node)| (shard.0, node.0)).collect();
         // Only numbers are hashed, so that the names of types have no effect.
-        let changes = format!("{moves:?}{leaders:?}");
+        let changes = format!("{moves:?}{leaders:?}{}", plan.split.map_or_default(|split| split.shard.to_string()));
         xxh3_64_with_seed(changes.as_bytes(), self.placement_version()) >> 24
     }
 
     /// The nodes and replicas as they will be when all operations have ended.
     pub fn layout(&self) -> ClusterLayout {
         let nodes = self.nodes.values().map(|node| {
-            let restriction = self.restrictions.get(&node.node).map(|record| record.restriction);
+            let restriction = self.restriction(node.node);
             let takes_replicas = restriction != Some(NodeRestriction::Decommissioning);
             let may_lead = restriction.is_none();
 
@@ -133,17 +131,25 @@ impl Topology {
         !self.placement.moved.contains(&shard)
     }
 
+    /// Returns the number of shards with a replica on a node.
+    pub fn replica_count(&self, node: NodeId) -> usize {
+        self.shards.values().filter(|shard| shard.replicas.iter().any(|placed| placed.node == node)).count()
+    }
+
+    /// Returns whether a node is lost and all its replicas are repaired, so that no call needs it.
+    pub fn awaits_removal(&self, node: NodeId) -> bool {
+        self.placement.lost_since.contains_key(&node) && self.replica_count(node) == 0
+    }
+
+    /// Returns the restriction that an operator has put on a node.
+    pub fn restriction(&self, node: NodeId) -> Option<NodeRestriction> {
+        self.restrictions.get(&node).map(|record| record.restriction)
+    }
+
     /// Returns whether a node may lead shards: it is neither in maintenance nor being decommissioned.
     pub fn may_lead(&self, node: NodeId) -> bool {
         !self.restrictions.contains_key(&node)
     }
-}
-
-/// Returns the smallest number of failure zones that any shard spans.
-pub(super) fn fewest_zones(layout: &ClusterLayout) -> usize {
-    let zone = |node: &NodeId| layout.nodes.get(node).map(|entry| entry.zone.as_str());
-    let zones = |nodes: &Vec<NodeId>| nodes.iter().filter_map(zone).collect::<BTreeSet<_>>().len();
-    layout.shards.values().map(zones).min().unwrap_or(0)
 }
 
 pub(super) fn replica_location(placed: &PlacedReplica) -> ReplicaLocation {

@@ -20,7 +20,7 @@ use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
 use baton_storage::records::job_runs::{JobRun, job_runs};
-use baton_storage::records::rebuilds::{RebuildRecord, rebuilds};
+use baton_storage::records::rebuilds::{RebuildRecord, SystemRebuildRecord, rebuilds, system_rebuild};
 use baton_storage::records::scrubs::{ScrubSchedule, scrubs};
 use baton_storage::records::sessions::{EndedSessions, ended_sessions};
 use baton_storage::records::splits::{SplitRecord, slot_table, splits};
@@ -54,7 +54,7 @@ pub struct Topology {
     pub slots: SlotTable,
     /// The shard splits that are in progress or ended recently.
     pub splits: BTreeMap<OperationId, SplitRecord>,
-    /// The placement version, the last operation id, the pinned leaders and the shards that have moved.
+    /// The placement version, the last operation id, the pinned leaders, the moved shards and the lost nodes.
     pub placement: PlacementRecord,
     /// The replica moves that are in progress or ended recently.
     pub operations: BTreeMap<OperationId, MoveOperation>,
@@ -88,6 +88,8 @@ pub struct Topology {
     pub retention: baton_model::erasure::CustomerRetention,
     /// The latest rebuild (recovery from one surviving replica) of each shard that has had one.
     pub rebuilds: BTreeMap<ShardId, RebuildRecord>,
+    /// The latest rebuild of the system group or the suppression list.
+    pub system_rebuild: Option<SystemRebuildRecord>,
     /// The last runs of scheduled jobs.
     pub job_runs: Vec<JobRun>,
     /// The console sessions that were logged out.
@@ -121,6 +123,11 @@ impl Topology {
     /// Returns a shard's rebuild if the operator has not yet released the shard to send again.
     pub fn unreleased_rebuild(&self, shard: ShardId) -> Option<&RebuildRecord> {
         self.rebuilds.get(&shard).filter(|rebuild| rebuild.catch_up.finish.is_none())
+    }
+
+    /// Returns the rebuild of the system group or the suppression list, if the operator has not yet released it.
+    pub fn unreleased_system_rebuild(&self) -> Option<&SystemRebuildRecord> {
+        self.system_rebuild.as_ref().filter(|rebuild| !rebuild.is_released)
     }
 
     /// Returns the number of shards that the cluster was initialised with. Exports and source partitions are divided by
@@ -272,6 +279,7 @@ impl SystemGroup {
                 merge: baton_storage::records::merges::settings(records)?,
                 retention: baton_storage::records::expiry::settings(records)?,
                 rebuilds: rebuilds(records)?.into_iter().map(|rebuild| (rebuild.shard, rebuild)).collect(),
+                system_rebuild: system_rebuild(records)?,
                 job_runs: job_runs(records)?,
                 ended_sessions: ended_sessions(records)?,
                 occupants,

@@ -7,18 +7,19 @@
 //! *preferred leader*.
 
 mod balancing;
+mod decommissioning;
 mod join_token;
 mod keyring;
 mod kill_switches;
 pub(crate) mod link_key;
 mod node_lifecycle;
+mod planned_moves;
 pub mod rebuilding;
 mod replacing;
 pub mod requests;
 mod settings;
 pub mod splitting;
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use baton_model::audit::AuditRecord;
@@ -28,7 +29,7 @@ use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::ClusterLayout;
 use baton_placement::observed::ObservedState;
 use baton_placement::operation::{MoveOperation, MoveState, OperationId, ReplicaLocation};
-use baton_placement::plan::{PlacementPlan, REPLICAS, ReplicaMove, plan};
+use baton_placement::plan::{PlacementPlan, ReplicaMove};
 use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
@@ -39,7 +40,6 @@ use baton_storage::records::{
 use baton_storage::records::{merges, suppression_list};
 use jiff::Timestamp;
 
-use self::requests::MoveRequest;
 use super::audit::{AuditedCall, changes};
 use super::replicas::replica_location;
 use super::topology::Topology;
@@ -57,13 +57,7 @@ impl SystemGroup {
     ) -> Result<T, ClusterError> {
         let unavailable = |reason: String| ClusterError::Unavailable { reason };
         let mut writer = self.writer.lock().await.map_err(|error| unavailable(error.to_string()))?;
-        let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
-        let newest = self.audit_entries(None, 1).await.map_err(|error| unavailable(error.to_string()))?;
-        let last_audit_number = newest.first().map_or(0, |entry| entry.number);
-        let observed = self.observed(&topology);
-        let at = self.now();
-        let mut update =
-            TopologyUpdate { topology, observed, writes: Vec::new(), at, last_audit_number, audit_entry: None };
+        let mut update = self.begin_update().await?;
         let result = decide(&mut update);
         // Checked afterwards, because one update must pass: the one that raises the format.
         if update.topology.is_outdated() {
@@ -93,12 +87,39 @@ impl SystemGroup {
     ) -> Result<T, ClusterError> {
         self.update_topology(|update| update.administer(call, decide)).await
     }
+
+    /// Like [`SystemGroup::administer`], for a component that keeps trying. Only a change is audited.
+    pub(crate) async fn administer_quietly<T: Send>(
+        &self,
+        call: AuditedCall,
+        decide: impl FnOnce(&mut TopologyUpdate) -> Result<T, ClusterError> + Send,
+    ) -> Result<T, ClusterError> {
+        let decide = |update: &mut TopologyUpdate| {
+            let result = update.administer(call, decide);
+            update.audit_entry.take_if(|entry| entry.changes.is_empty());
+            result
+        };
+        self.update_topology(decide).await
+    }
+
+    /// Reads the state that an update starts from. Nothing else may write until the update is committed.
+    pub(super) async fn begin_update(&self) -> Result<TopologyUpdate, ClusterError> {
+        let topology = self.read_topology().await.map_err(ClusterError::unavailable)?;
+        let newest = self.audit_entries(None, 1).await.map_err(ClusterError::unavailable)?;
+        let last_audit_number = newest.first().map_or(0, |entry| entry.number);
+        let observed = self.observed(&topology);
+        let stored = topology.clone();
+        let at = self.now();
+        Ok(TopologyUpdate { topology, stored, observed, writes: Vec::new(), at, last_audit_number, audit_entry: None })
+    }
 }
 
 /// A transaction on the topology: a working copy, and the row writes that will persist its changes.
 pub struct TopologyUpdate {
     /// The topology, including the changes made so far.
     pub topology: Topology,
+    /// The topology without them.
+    stored: Topology,
     observed: ObservedState,
     writes: Vec<RowWrite>,
     at: Timestamp,
@@ -108,18 +129,21 @@ pub struct TopologyUpdate {
 }
 
 impl TopologyUpdate {
-    /// Takes the batch to commit. Any write other than the audit entry also increments the placement version.
-    fn take_rows(&mut self) -> Vec<RowWrite> {
+    /// Takes the batch to commit. A change of the layout increments the placement version, which invalidates plans.
+    pub(super) fn take_rows(&mut self) -> Vec<RowWrite> {
         let mut rows = std::mem::take(&mut self.writes);
-        if !rows.is_empty() {
+        if self.topology.layout() != self.stored.layout() {
             self.topology.placement.version += 1;
+        }
+        if self.topology.placement != self.stored.placement {
             rows.push(placement_write(&self.topology.placement));
         }
+        self.stored.clone_from(&self.topology);
         rows.extend(self.audit_entry.take().as_ref().map(audit_write));
         rows
     }
 
-    fn administer<T>(
+    pub(super) fn administer<T>(
         &mut self,
         call: AuditedCall,
         decide: impl FnOnce(&mut Self) -> Result<T, ClusterError>,
@@ -134,32 +158,6 @@ impl TopologyUpdate {
         result
     }
 
-    /// Starts the moves of the rebalancing plan that `version` identifies. A plan that was `shown` to the operator is
-    /// validated instead of recomputed, because the measurements behind it change all the time.
-    pub fn apply_plan(
-        &mut self,
-        version: u64,
-        shown: Option<PlacementPlan>,
-        by: &str,
-    ) -> Result<Vec<MoveOperation>, ClusterError> {
-        let mut layout = self.layout();
-        let plan = shown.unwrap_or_else(|| plan(&layout));
-        let fits = |change: &ReplicaMove| {
-            let fits = layout.observed.may_receive(change.to, change.shard).is_ok();
-            layout.observed.reserve(change.to, change.shard);
-            fits
-        };
-        // Check the largest shards first, because each also needs room for its snapshot.
-        let mut moves = plan.moves.clone();
-        moves.sort_by_cached_key(|change| Reverse(self.observed.shard_bytes(change.shard)));
-        let is_possible = moves.iter().all(fits) && plan.leaders.iter().all(|(_, node)| layout.may_lead(*node));
-        if version != self.topology.plan_version(&plan) || !is_possible {
-            return Err(refused(format!("the cluster has changed since plan {version} was made: create a new plan")));
-        }
-        plan.moves.iter().try_for_each(|change| self.refuse_while_splitting(change.shard))?;
-        self.start_plan(&plan, by)
-    }
-
     /// Returns the placement as it will be after all operations, with the nodes' current reachability and free space.
     fn layout(&self) -> ClusterLayout {
         self.topology.observed_layout(self.observed.clone())
@@ -172,45 +170,6 @@ impl TopologyUpdate {
             self.prefer_leader(*shard, *node)?;
         }
         Ok(begun.iter().filter_map(|id| self.topology.operations.get(id).cloned()).collect())
-    }
-
-    /// Validates and starts a move that an operator has requested.
-    pub fn begin_move(&mut self, request: &MoveRequest) -> Result<MoveOperation, ClusterError> {
-        let MoveRequest { shard, from, to, by } = request;
-        let layout = self.layout();
-        let Some(nodes) = layout.shards.get(shard) else {
-            return Err(no_such_shard(*shard));
-        };
-        self.refuse_while_splitting(*shard)?;
-        let names = nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        if nodes.contains(to) {
-            return Err(refused(format!("node {to} already has, or is receiving, a replica of shard {shard}")));
-        }
-        match layout.nodes.get(to) {
-            None => return Err(refused(format!("node {to} does not exist"))),
-            Some(target) if !target.takes_replicas => {
-                return Err(refused(format!("node {to} is being decommissioned: recommission it first")));
-            }
-            Some(_) => layout.observed.may_receive(*to, *shard).map_err(|error| refused(error.to_string()))?,
-        }
-        match from {
-            Some(from) if !nodes.contains(from) => {
-                return Err(refused(format!("node {from} has no replica of shard {shard} (replica nodes: {names})")));
-            }
-            None if nodes.len() >= REPLICAS => {
-                return Err(refused(format!("shard {shard} has {} replicas: specify which one to move", nodes.len())));
-            }
-            _ => {}
-        }
-        let planned: Vec<_> = nodes.iter().copied().filter(|node| Some(*node) != *from).chain([*to]).collect();
-        if self.restriction(*to) == Some(NodeRestriction::Maintenance)
-            && let Some(other) = self.other_in_maintenance(&planned, *to)
-        {
-            return Err(refused(format!(
-                "shard {shard} would lose quorum, because nodes {other} and {to} are both in maintenance: end one first"
-            )));
-        }
-        self.begin_operation(ReplicaMove { shard: *shard, from: *from, to: *to }, by)
     }
 
     fn begin_operation(&mut self, change: ReplicaMove, by: &str) -> Result<MoveOperation, ClusterError> {
@@ -252,6 +211,9 @@ impl TopologyUpdate {
     /// Sets a shard's preferred leader for an operator. Refuses a node that is down, in maintenance or being
     /// decommissioned.
     pub fn choose_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(no_such_node(node));
+        }
         let layout = self.layout();
         let may_lead = |node: &NodeId| layout.may_lead(*node);
         let replicas = layout.shards.get(&shard).map_or_default(Vec::as_slice);
@@ -288,7 +250,7 @@ impl TopologyUpdate {
             }
         }
         let record = self.topology.shards.get_mut(&shard);
-        let Some(record) = record else { return Err(refused(format!("shard {shard} does not exist"))) };
+        let Some(record) = record else { return Err(no_such_shard(shard)) };
         match record.replicas.iter().position(|placed| placed.node == node) {
             Some(index) => record.replicas.swap(0, index),
             None if is_arriving => return Ok(()),
@@ -300,12 +262,9 @@ impl TopologyUpdate {
 
     /// Pins the preferred leader of a shard, so that no plan changes it; `None` gives the choice back to the balancer.
     pub fn pin(&mut self, shard: ShardId, node: Option<NodeId>) -> Result<(), ClusterError> {
-        let Some(record) = self.topology.shards.get(&shard) else {
-            return Err(refused(format!("shard {shard} does not exist")));
-        };
-        // Rewrite the unchanged row, because `take_rows` writes the placement record, which has the pins, only along
-        // with another row.
-        self.writes.push(shard_write(record));
+        if !self.topology.shards.contains_key(&shard) {
+            return Err(no_such_shard(shard));
+        }
         let pins = &mut self.topology.placement.pins;
         pins.retain(|pin| pin.shard != shard);
         let Some(node) = node else { return Ok(()) };
@@ -333,9 +292,10 @@ impl TopologyUpdate {
     }
 
     /// Substitutes the new replica for the old one after the Raft membership has changed. The old one's data is deleted
-    /// next. Returns `false` if the stored operation differs from `expected`.
+    /// next, or whenever its node returns. Returns `false` if the stored operation differs from `expected`.
     pub fn commit_move(&mut self, expected: &MoveOperation) -> bool {
-        let state = if expected.from.is_some() { MoveState::Deleting } else { MoveState::Done };
+        let is_repair = self.observed.is_repair(expected.from.map(|from| from.node));
+        let state = if is_repair { MoveState::Done } else { MoveState::Deleting };
         if !self.set_operation_state(expected, state) {
             return false;
         }
@@ -378,12 +338,15 @@ impl TopologyUpdate {
         is_updated
     }
 
-    /// Marks an operation as cancelled, so that the controller ends it without effect.
+    /// Marks an operation as cancelled, so that the controller ends it without effect. Idempotent.
     pub fn cancel(&mut self, id: OperationId) -> Result<MoveOperation, ClusterError> {
         let Some(operation) = self.topology.operations.get(&id) else {
-            return Err(refused(format!("operation {id} does not exist")));
+            return Err(ClusterError::NotFound { kind: "operation", id: id.0 });
         };
         let MoveOperation { shard, from, to, state, .. } = operation;
+        if operation.cancelled && *state != MoveState::Done {
+            return Ok(operation.clone());
+        }
         if state.is_finished() {
             return Err(refused(format!("operation {id} has already ended: {}", state.as_str())));
         }
@@ -391,7 +354,7 @@ impl TopologyUpdate {
             let back = from.map_or_else(String::new, |from| {
                 format!(", then run `baton cluster move {shard} --from {} --to {}` to undo it", to.node, from.node)
             });
-            return Err(refused(format!(
+            return Err(already_started(format!(
                 "cannot cancel operation {id} ({}): the members of shard {shard} have changed or are about to. Let it \
                  finish{back}",
                 state.as_str()
@@ -442,8 +405,9 @@ impl TopologyUpdate {
         self.writes.push(suppression_list::unlisted_opt_outs_write(has_any));
     }
 
-    /// Discards the pending writes, except for the audit entry.
+    /// Discards the changes, except for the audit entry.
     pub fn discard_writes(&mut self) {
+        self.topology.clone_from(&self.stored);
         self.writes.clear();
     }
 
@@ -463,7 +427,15 @@ impl TopologyUpdate {
 }
 
 fn no_such_shard(shard: ShardId) -> ClusterError {
-    refused(format!("shard {shard} does not exist: `baton cluster status` lists the shards"))
+    ClusterError::NotFound { kind: "shard", id: shard.0.into() }
+}
+
+fn no_such_node(node: NodeId) -> ClusterError {
+    ClusterError::NotFound { kind: "node", id: node.0 }
+}
+
+fn already_started(reason: String) -> ClusterError {
+    ClusterError::AlreadyStarted { reason }
 }
 
 fn refused(reason: String) -> ClusterError {

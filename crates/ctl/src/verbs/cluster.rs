@@ -7,6 +7,7 @@ mod balancer;
 pub(crate) mod ca;
 mod catch_up;
 mod check;
+mod decommission;
 mod diagnose;
 pub(super) mod health;
 pub(super) mod init;
@@ -94,25 +95,25 @@ pub enum ClusterVerb {
     Drain(node_lifecycle::ClusterDrainArgs),
     /// Start or end maintenance on a node, during which it leads no shards
     Maintenance(node_lifecycle::ClusterMaintenanceArgs),
-    /// Move all replicas off a node
-    Decommission(node_lifecycle::ClusterDecommissionArgs),
+    /// Move all replicas off nodes, and then remove them from the cluster
+    Decommission(decommission::ClusterDecommissionArgs),
     /// Cancel the decommissioning of a node
     Recommission(node_lifecycle::ClusterRecommissionArgs),
-    /// Remove a node that has no replicas from the cluster
+    /// Remove a node that has no replicas now, instead of after its grace period
     Remove(node_lifecycle::ClusterRemoveArgs),
-    /// Rebuild a shard that has lost its majority from its surviving replica
+    /// Rebuild a shard, or the system group and the suppression list, after the loss of a majority
     ///
     /// Without `--confirm`, the command only shows what may be lost.
     Rebuild(rebuild::ClusterRebuildArgs),
-    /// Allow a restored cluster or a rebuilt shard to send messages again
+    /// Allow a restored or rebuilt cluster, or a rebuilt shard, to send messages again
     Release(release::ClusterReleaseArgs),
     /// Show how far the cluster is archived, or request a new base
     Archive(archive::ClusterArchiveArgs),
-    /// Pause automatic replica moves for a limited time
+    /// Pause automatic moves, splits and removals for a limited time
     PauseBalancer(balancer::PauseBalancerArgs),
-    /// Resume automatic replica moves
+    /// Resume automatic moves, splits and removals
     ResumeBalancer(balancer::ResumeBalancerArgs),
-    /// Change how fast replicas move, and when they move automatically
+    /// Change how fast replicas move, and when the cluster moves, splits and removes by itself
     Throttle(balancer::ClusterThrottleArgs),
     /// Pause or resume sending for a journey, a channel or the whole cluster
     ///

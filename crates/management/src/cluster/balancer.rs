@@ -22,6 +22,10 @@ const PATIENCE_MS: RangeInclusive<u32> = 1_000..=7 * 24 * 3_600_000;
 const MOVES_AT_ONCE: RangeInclusive<u32> = 1..=1_000;
 /// The allowed range of a snapshot's bandwidth, in MiB per second.
 const SNAPSHOT_RATE: RangeInclusive<u32> = 0..=100_000;
+/// The allowed range of the time that a lost node has to return.
+const REMOVAL_GRACE_MS: RangeInclusive<u32> = 1_000..=30 * 24 * 3_600_000;
+/// The allowed range of the size above which a shard is split.
+const SPLIT_MIB: RangeInclusive<u32> = 1..=1 << 20;
 
 impl ClusterService {
     pub(super) async fn set_balancer(
@@ -64,8 +68,15 @@ pub(super) fn parse_duration(duration_ms: i64) -> Result<SignedDuration, Request
 }
 
 pub(super) fn parse_throttles(request: &pb::SetThrottlesRequest) -> Result<BalancerRequest, RequestError> {
-    let pb::SetThrottlesRequest { by: _, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } =
-        *request;
+    let pb::SetThrottlesRequest {
+        by: _,
+        patience_ms,
+        moves_at_once,
+        moves_per_node,
+        snapshot_mib_per_second,
+        removal_grace_ms,
+        split_above_mib,
+    } = *request;
     let within = |field, value: Option<u32>, range: RangeInclusive<u32>| match value {
         Some(value) if !range.contains(&value) => {
             Err(invalid_field(field, format!("{value} is out of range: expected {} to {}", range.start(), range.end())))
@@ -77,13 +88,25 @@ pub(super) fn parse_throttles(request: &pb::SetThrottlesRequest) -> Result<Balan
         moves_at_once: within("moves_at_once", moves_at_once, MOVES_AT_ONCE)?,
         moves_per_node: within("moves_per_node", moves_per_node, MOVES_AT_ONCE)?,
         snapshot_mib_per_second: within("snapshot_mib_per_second", snapshot_mib_per_second, SNAPSHOT_RATE)?,
+        removal_grace_ms: within("removal_grace_ms", removal_grace_ms, REMOVAL_GRACE_MS)?,
+        split_above_mib: within("split_above_mib", split_above_mib, SPLIT_MIB)?,
     })
 }
 
 pub(super) fn to_pb(balancer: BalancerSettings) -> pb::Balancer {
-    let BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+    let removal_grace_ms = balancer.removal_grace_ms();
+    let split_above_mib = balancer.split_above_mib();
+    let BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second, .. } = balancer;
     let pause =
         |BalancerPause { by, reason, until }| pb::BalancerPause { by, reason, until: Some(instant::to_pb(until)) };
     let snapshot_mib_per_second = snapshot_mib_per_second.unwrap_or(0);
-    pb::Balancer { paused: paused.map(pause), patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second }
+    pb::Balancer {
+        paused: paused.map(pause),
+        patience_ms,
+        moves_at_once,
+        moves_per_node,
+        snapshot_mib_per_second,
+        removal_grace_ms,
+        split_above_mib,
+    }
 }

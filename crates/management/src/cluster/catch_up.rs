@@ -10,6 +10,7 @@ use std::time::Duration;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::fencing::ArchiveCheck;
+use baton_control::system::update::TopologyUpdate;
 use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, DeliveryPermit};
 use baton_model::budget::BudgetAccount;
@@ -53,6 +54,16 @@ impl ClusterService {
         by: &AuditActor,
     ) -> Result<pb::ReleaseRestoreResponse, RpcError> {
         let topology = self.system.topology();
+        if topology.unreleased_system_rebuild().is_some() && request.failure_time.is_none() {
+            let release = |update: &mut TopologyUpdate| {
+                update.release_system_rebuild();
+                Ok(())
+            };
+            if !request.dry_run {
+                self.system.administer(AuditedCall::new("release", by), release).await?;
+            }
+            return Ok(pb::ReleaseRestoreResponse {});
+        }
         if topology.archive_check == ArchiveCheck::Overdue && topology.catch_up().is_none() && !topology.is_isolated() {
             if !request.dry_run {
                 let call = AuditedCall::new("release", by);

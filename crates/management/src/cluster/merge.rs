@@ -34,7 +34,11 @@ pub fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster, RpcEr
                 } else {
                     view.restore_wait = view.restore_wait.max(theirs.restore_wait);
                 }
-                nodes.extend(theirs.nodes.into_iter().filter(|node| node.id == id).map(|node| (id, node)));
+                if let Some(own) = theirs.nodes.into_iter().find(|node| node.id == id) {
+                    // The lifecycle and the votes come from one view, so that they agree with each other.
+                    let pb::Node { state, voter, removal_time, .. } = *nodes.get(&id).unwrap_or(&own);
+                    nodes.insert(id, pb::Node { state, voter, removal_time, ..own });
+                }
                 let led = theirs.shards.into_iter().filter(|shard| shard.leader == id);
                 for shard in led {
                     if has_table && !shards.contains_key(&shard.id) {

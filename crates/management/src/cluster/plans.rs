@@ -1,18 +1,23 @@
-//! Shows what would balance the cluster, and remembers it for `ApplyPlan`.
+//! Shows what would balance the cluster, remembers it, and applies it.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
 use baton_control::controller::node_config;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::topology::Topology;
+use baton_control::system::update::TopologyUpdate;
 use baton_model::ids::NodeId;
 use baton_placement::layout::ClusterLayout;
+use baton_placement::operation::OperationId;
 use baton_placement::plan::{PlacementPlan, ReplicaMove, plan};
-use baton_rpc::request::invalid_field;
+use baton_ports::errors::ClusterError;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
 
 use super::ClusterService;
-use super::placement::lead_to_pb;
+use super::placement::{lead_to_pb, stored_operations};
 
 /// How many plans are remembered. An older plan, or one from another controller, is applied only if planning again
 /// gives the same result.
@@ -23,7 +28,7 @@ const SHOWN_MAX: usize = 16;
 pub struct ShownPlans(Mutex<VecDeque<(u64, PlacementPlan)>>);
 
 impl ShownPlans {
-    pub(super) fn get(&self, version: u64) -> Option<PlacementPlan> {
+    fn get(&self, version: u64) -> Option<PlacementPlan> {
         let plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         plans.iter().find(|(known, _)| *known == version).map(|(_, plan)| plan.clone())
     }
@@ -44,14 +49,10 @@ impl ClusterService {
         let topology = self.system.topology();
         let lost = (request.without_node != 0).then_some(NodeId(request.without_node));
         if let Some(node) = lost.filter(|node| !topology.nodes.contains_key(node)) {
-            return Err(invalid_field(
-                "without_node",
-                format!("{node} does not exist: `baton cluster status` lists the nodes"),
-            )
-            .into());
+            return Err(ClusterError::NotFound { kind: "node", id: node.0 }.into());
         }
         let before = topology.observed_layout(self.system.observed(&topology)).without(&lost.into_iter().collect());
-        let plan = plan(&before);
+        let plan = self.plan_from(&topology, &before);
         let moves = plan.moves.iter().map(|&ReplicaMove { shard, from, to }| pb::Move {
             shard: shard.0,
             from: from.map_or(0, |from| from.0),
@@ -70,12 +71,35 @@ impl ClusterService {
             stuck: plan.stuck.iter().copied().map(lead_to_pb).collect(),
             nodes: nodes([&before, &plan.after]),
             duration_seconds: plan.duration(&topology.balancer, self.transfer_rate()).as_secs(),
+            split: plan.split.map(|split| pb::PlannedSplit {
+                shard: split.shard.0,
+                bytes: before.observed.shard_bytes(split.shard),
+                reason: split.reason.to_owned(),
+            }),
         };
         if lost.is_none() {
             shown.version = topology.plan_version(&plan);
             self.plans.add(shown.version, plan);
         }
         Ok(shown)
+    }
+
+    pub(super) async fn apply_plan_here(&self, version: u64, by: &AuditActor) -> Result<pb::Operations, RpcError> {
+        let plan = self.plans.get(version).unwrap_or_else(|| {
+            let topology = self.system.topology();
+            self.plan_from(&topology, &topology.observed_layout(self.system.observed(&topology)))
+        });
+        let apply = |update: &mut TopologyUpdate| {
+            let started = update.apply_plan(version, &plan, by.as_str())?;
+            let mut operations = stored_operations(&update.topology);
+            operations.retain(|operation| started.contains(&OperationId(operation.id)));
+            Ok(pb::Operations { operations })
+        };
+        Ok(self.system.administer(AuditedCall::new("apply-plan", by), apply).await?)
+    }
+
+    fn plan_from(&self, topology: &Topology, layout: &ClusterLayout) -> PlacementPlan {
+        PlacementPlan { split: self.system.next_split(topology, layout), ..plan(layout) }
     }
 }
 

@@ -1,16 +1,24 @@
-//! Rebuilds a shard from its surviving replica, and releases it.
+//! Rebuilds a shard from its surviving replica and releases it, and rebuilds the system group and the suppression list.
 
 use baton_control::system::audit::AuditedCall;
+use baton_control::system::rebuild::SystemRebuildPlan;
 use baton_control::system::update::rebuilding::RebuildPlan;
 use baton_jobs::rebuilds::is_replay_pending;
 use baton_model::catch_up::CatchUpFinish;
-use baton_model::ids::ShardId;
+use baton_model::ids::{NodeId, ShardId};
+use baton_placement::observed::RaftGroup;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
-use baton_rpc::request;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::status::RpcError;
+use baton_rpc::{method, request};
+use baton_storage::records::rebuilds::SystemRebuildRecord;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::peer::v1::TakeOverRequest;
+use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
+use jiff::Timestamp;
+use tonic::Request;
 
 use super::ClusterService;
 
@@ -61,6 +69,75 @@ impl ClusterService {
             .administer(AuditedCall::new(format!("release {shard}"), by), |placing| placing.release(shard, finish))
             .await?;
         Ok(pb::ReleaseShardResponse {})
+    }
+
+    pub(super) async fn rebuild_system_here(
+        &self,
+        request: Request<pb::RebuildSystemRequest>,
+        by: &AuditActor,
+    ) -> Result<pb::SystemRebuild, RpcError> {
+        let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+        let confirmation = &request.get_ref().confirmation;
+        let SystemRebuildPlan { record, steps } = self.system.plan_rebuild().await?;
+        if steps.is_empty() {
+            let done = self.system.topology().system_rebuild.as_ref().map(|done| system_rebuild_to_pb(done, true));
+            let reason = "a majority of the voters is reachable, so the cluster recovers by itself";
+            return Ok(done
+                .filter(|done| done.confirmation == *confirmation)
+                .ok_or_else(|| ClusterError::refused(reason))?);
+        }
+        let rebuild = system_rebuild_to_pb(&record, !confirmation.is_empty());
+        if rebuild.started && rebuild.confirmation != *confirmation {
+            let reason = "the confirmation does not match: run `baton cluster rebuild system` to get it";
+            return Err(ClusterError::refused(reason).into());
+        }
+        for (group, node) in steps.into_iter().filter(|_| rebuild.started) {
+            self.take_over_on(node, group, &record, by, deadline).await?;
+        }
+        Ok(rebuild)
+    }
+
+    async fn take_over_on(
+        &self,
+        node: NodeId,
+        group: RaftGroup,
+        record: &SystemRebuildRecord,
+        by: &AuditActor,
+        deadline: CallDeadline,
+    ) -> Result<(), RpcError> {
+        if node == self.system.node() {
+            return Ok(self.system.take_over(group, record.clone(), by).await?);
+        }
+        let peer = self.forwarder.routing.peers().into_iter().find(|peer| peer.node == node);
+        let peer = peer.ok_or_else(|| ClusterError::unavailable(format!("node {node} is not known here")))?;
+        let request = TakeOverRequest {
+            suppression_list: group == RaftGroup::SuppressionList,
+            lost_nodes: record.lost_nodes.iter().map(|node| node.0).collect(),
+            system_complete_unix_ms: record.system_complete_at.map(Timestamp::as_millisecond),
+            list_complete_unix_ms: record.list_complete_at.map(Timestamp::as_millisecond),
+            by: by.to_string(),
+        };
+        self.forwarder.peer(peer).call(deadline, request, method!(PeerServiceClient::take_over)).await?;
+        Ok(())
+    }
+}
+
+pub(super) fn system_rebuild_to_pb(record: &SystemRebuildRecord, started: bool) -> pb::SystemRebuild {
+    let SystemRebuildRecord { lost_nodes, system_complete_at, list_complete_at, .. } = record;
+    let list = list_complete_at.map(|at| format!("Opt-outs, bounces and complaints after {at} may be missing."));
+    let system = system_complete_at.map(|at| {
+        format!(
+            "Kill switches, documents, revocations of API keys, settings and budget draws after {at} may be missing."
+        )
+    });
+    let names: Vec<_> = lost_nodes.iter().map(ToString::to_string).collect();
+    pb::SystemRebuild {
+        lost_nodes: lost_nodes.iter().map(|node| node.0).collect(),
+        system_complete_time: system_complete_at.map(instant::to_pb),
+        list_complete_time: list_complete_at.map(instant::to_pb),
+        warning: Vec::from_iter(list.into_iter().chain(system)).join(" "),
+        confirmation: format!("remove-nodes-{}", names.join("-")),
+        started,
     }
 }
 

@@ -6,6 +6,7 @@ use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
 use baton_control::system::update::splitting::SplitTarget;
 use baton_model::ids::{DefinitionsVersion, ShardId};
+use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::invalid_field;
@@ -77,9 +78,21 @@ pub(super) fn split_to_pb(split: &SplitRecord) -> pb::Operation {
         shard: split.shard.0,
         children: split.child_ids().map(|child| child.0).into(),
         state: split.state.as_str().to_owned(),
+        state_code: state_to_pb(split.state).into(),
         by: split.by.clone(),
         begun_at: Some(instant::to_pb(split.begun_at)),
         changed_at: Some(instant::to_pb(split.changed_at)),
         ..Default::default()
+    }
+}
+
+fn state_to_pb(state: SplitState) -> pb::OperationState {
+    match state {
+        SplitState::Pending => pb::OperationState::Pending,
+        SplitState::Copying => pb::OperationState::Copying,
+        SplitState::Sealing => pb::OperationState::Sealing,
+        SplitState::Done => pb::OperationState::Done,
+        SplitState::Failed => pb::OperationState::Failed,
+        SplitState::Cancelled => pb::OperationState::Cancelled,
     }
 }

@@ -10,6 +10,7 @@ use baton_delivery::provider_health::FailingProvider;
 use baton_jobs::archive::Archiver;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::ids::{NodeId, ShardId};
+use baton_model::time::saturating_add;
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::observed::{ObservedState, RaftGroup};
 use baton_ports::gatekeeper::Gatekeeper;
@@ -24,8 +25,11 @@ use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_worker::health::vitals::Throughput;
 use baton_worker::job_runner::JobStatus;
+use jiff::SignedDuration;
 use sha2::{Digest, Sha256};
 
+use super::nodes::node_state;
+use super::rebuild::system_rebuild_to_pb;
 use super::{ClusterService, balancer, kill_switches, merge, scrub};
 
 /// How long a node may take to report its status. A slower node is shown as unreachable, so that the caller still
@@ -54,14 +58,16 @@ impl ClusterService {
         // A node that is not in the topology yet has no zone or capacity.
         let (zone, capacity) = nodes.remove(&here).map_or_default(|node| (node.zone, node.capacity));
         nodes.insert(here, pb::Node { zone, capacity, ..self.this_node() });
-        for (node, record) in &topology.restrictions {
-            if let Some(view) = nodes.get_mut(node) {
-                view.duty = audit::describe_restriction(record);
-            }
+        let observed = self.system.observed(&topology);
+        let grace = SignedDuration::from_millis(topology.balancer.removal_grace_ms().into());
+        for (node, view) in &mut nodes {
+            view.duty = topology.restrictions.get(node).map_or_default(audit::describe_restriction);
+            view.state = node_state(&topology, *node).into();
+            view.voter = observed.votes_in(RaftGroup::System, *node);
+            let lost_since = topology.placement.lost_since.get(node);
+            view.removal_time = lost_since.map(|since| instant::to_pb(saturating_add(*since, grace)));
         }
         // Include shards without a replica here, because no other node may report a shard that has no leader.
-
-        let observed = self.system.observed(&topology);
         let shards = topology.shards.keys().map(|shard| self.shard_view(*shard, &topology, &observed)).collect();
         let balancer = &topology.balancer;
         let balancer = BalancerSettings { paused: balancer.paused_at(self.system.now()).cloned(), ..balancer.clone() };
@@ -85,6 +91,10 @@ impl ClusterService {
             lineage: topology.restoration.as_ref().map_or_default(|restoration| restoration.lineage.to_string()),
             successor: topology.successor().unwrap_or_default().to_owned(),
             awaits_archive: topology.archive_check == ArchiveCheck::Overdue && self.system.leader().is_some(),
+            majority_lost: [RaftGroup::System, RaftGroup::SuppressionList]
+                .into_iter()
+                .any(|group| observed.has_lost_majority(group)),
+            system_rebuild: topology.unreleased_system_rebuild().map(|record| system_rebuild_to_pb(record, true)),
         }
     }
 

@@ -68,7 +68,10 @@ impl ManagementApi {
                 ),
                 backup_service_server::SERVICE_NAME => add_server!(routes, BackupServiceServer, self.backups(port)),
                 access_service_server::SERVICE_NAME => add_server!(routes, AccessServiceServer, self.access(port)),
-                cluster_service_server::SERVICE_NAME => add_server!(routes, ClusterServiceServer, self.cluster(port)),
+                cluster_service_server::SERVICE_NAME => {
+                    let cluster = self.cluster(port, routes.shutting_down());
+                    add_server!(routes, ClusterServiceServer, cluster);
+                }
                 feed_service_server::SERVICE_NAME => {
                     let feed = FeedService {
                         feed: self.feed(),

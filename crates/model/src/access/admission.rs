@@ -128,6 +128,9 @@ pub enum AccessError {
     /// The call needs customers, which now belong to another cluster.
     #[error("a restored cluster has replaced this one: send the request there")]
     Replaced,
+    /// This node no longer belongs to the cluster.
+    #[error("this node was removed from the cluster: connect to another node")]
+    Removed,
     /// The named consumer of the change feed accepts acknowledgements only from this key.
     #[error(
         "consumer `{0}` belongs to API key `{1}`: use that key, read without acknowledging (`baton feed read --peek`), \
@@ -268,6 +271,7 @@ impl AccessError {
             Self::StaleKeyring => "out_of_touch",
             Self::AwaitingRestore => "awaiting_restore",
             Self::Replaced => "cluster_replaced",
+            Self::Removed => "node_removed",
             Self::Rate { .. } => "rate",
             Self::Connections => "connections",
             Self::Streams => "streams",

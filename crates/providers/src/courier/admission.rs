@@ -228,8 +228,8 @@ impl ProviderSlot {
             accepted @ ProviderOutcome::Accepted { .. } => accepted,
             other => SecretRedactor::new(&sensitive).redact_outcome(other),
         };
-        let took = self.courier.clock.machine_now().since(began);
-        activity.lock().unwrap_or_else(PoisonError::into_inner).record(at, took, &outcome);
+        let ended = self.courier.clock.machine_now();
+        activity.lock().unwrap_or_else(PoisonError::into_inner).record(at, ended.since(began), &outcome, ended);
         let is_refusal = match outcome {
             ProviderOutcome::FailedPermanently { .. } => true,
             // Push tokens expire routinely.

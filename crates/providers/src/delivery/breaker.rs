@@ -116,7 +116,7 @@ impl CircuitBreaker {
 
 /// Whether an outcome counts against the provider. Rejecting or postponing a single message shows that the provider
 /// works.
-pub(super) fn is_failure(outcome: &ProviderOutcome) -> bool {
+pub(crate) fn is_failure(outcome: &ProviderOutcome) -> bool {
     match outcome {
         ProviderOutcome::Accepted { .. }
         | ProviderOutcome::Responded { .. }

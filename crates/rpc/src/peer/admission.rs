@@ -79,7 +79,7 @@ impl PeerAdmission {
             (None, _) if origin.transport != CallerTransport::Tls && self.gatekeeper.is_secured() => {
                 ConnectionVerdict::Close("the cluster is secured and requires TLS")
             }
-            (Some(_), Some(Some(node))) if self.gatekeeper.node(*node) == NodeListing::Removed => {
+            (_, Some(Some(node))) if self.gatekeeper.node(*node) == NodeListing::Removed => {
                 ConnectionVerdict::Close("the node was removed")
             }
             _ => ConnectionVerdict::CheckAgain,
@@ -101,7 +101,11 @@ impl PeerAdmission {
         }
         let claimed = header(NODE_KEY).and_then(|node| node.parse().ok()).map(NodeId);
         if !is_tls {
-            return Ok(claimed.unwrap_or(NodeId(0)));
+            // After a rebuild, the Raft messages of a removed node could overwrite committed entries.
+            return match claimed {
+                Some(node) if self.gatekeeper.node(node) == NodeListing::Removed => Err(PeerRefusal::Removed),
+                _ => Ok(claimed.unwrap_or(NodeId(0))),
+            };
         }
         match (claimed, &origin.certificate) {
             // The `Join` handler checks the token, and a certificate against the peer address in the request.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use baton_model::time::from_millis;
-use baton_placement::fitness::{Fitness, NodeCondition};
+use baton_placement::fitness::{Fitness, NodeCondition, ProviderRun};
 use baton_placement::observed::{NodeStatus, RaftGroup, ReplicaStatus};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::ReadClockRequest;
@@ -129,7 +129,12 @@ pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
         Fitness::Unfit => pb::Fitness::Unfit,
         Fitness::Excluded => pb::Fitness::Excluded,
     };
-    let NodeCondition { failure, sync, links, is_confirmed } = status.condition;
+    let NodeCondition { failure, sync, links, is_confirmed, providers } = status.condition;
+    let run_to_pb = |ProviderRun { is_failing, first, last }| pb::ProviderRun {
+        failing: is_failing,
+        first_unix_ms: first.as_millisecond(),
+        last_unix_ms: last.as_millisecond(),
+    };
     pb::NodeStatus {
         spare_bytes: status.spare_bytes,
         replicas: replicas.collect(),
@@ -139,6 +144,7 @@ pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
         sync_ms: to_millis(sync),
         round_trips_ms: links.into_iter().map(|(node, round_trip)| (node.0, to_millis(round_trip))).collect(),
         list_confirmed: is_confirmed,
+        providers: providers.into_iter().map(|(name, run)| (name, run_to_pb(run))).collect(),
     }
 }
 
@@ -151,7 +157,13 @@ fn status_from_pb(status: pb::NodeStatus) -> NodeStatus {
         pb::Fitness::Excluded => Fitness::Excluded,
     };
     let links = status.round_trips_ms.into_iter().map(|(node, millis)| (NodeId(node), Duration::from_millis(millis)));
+    let run_from_pb = |run: pb::ProviderRun| ProviderRun {
+        is_failing: run.failing,
+        first: from_millis(run.first_unix_ms),
+        last: from_millis(run.last_unix_ms),
+    };
     let condition = NodeCondition {
+        providers: status.providers.into_iter().map(|(name, run)| (name, run_from_pb(run))).collect(),
         failure: status.failure,
         sync: Duration::from_millis(status.sync_ms),
         links: links.collect(),

@@ -30,6 +30,18 @@ pub struct GroupConfirmation {
     pub awaits_archive: bool,
     /// The index of the last entry that the node has applied.
     pub applied: u64,
+    /// The term and the index of the last entry in the node's log, if its release reports them.
+    pub last_entry: Option<(u64, u64)>,
+}
+
+impl From<GroupConfirmation> for pb::ConfirmResponse {
+    fn from(confirmation: GroupConfirmation) -> Self {
+        let GroupConfirmation { index, digest, has_quorum, is_current, awaits_archive, applied, last_entry } =
+            confirmation;
+        let (last_term, last_index) = last_entry.unzip();
+        let last_index = last_index.unwrap_or(0);
+        Self { index, digest, has_quorum, is_current, awaits_archive, applied, last_term, last_index }
+    }
 }
 
 /// Queries the node at `address` about the suppression list's group, or else the system group.
@@ -48,9 +60,18 @@ pub fn confirm<'a>(
         .await
         {
             Ok(Ok(response)) => {
-                let pb::ConfirmResponse { index, digest, has_quorum, is_current, awaits_archive, applied } =
-                    response.into_inner();
-                Ok(GroupConfirmation { index, digest, has_quorum, is_current, awaits_archive, applied })
+                let pb::ConfirmResponse {
+                    index,
+                    digest,
+                    has_quorum,
+                    is_current,
+                    awaits_archive,
+                    applied,
+                    last_term,
+                    last_index,
+                } = response.into_inner();
+                let last_entry = last_term.map(|term| (term, last_index));
+                Ok(GroupConfirmation { index, digest, has_quorum, is_current, awaits_archive, applied, last_entry })
             }
             Ok(Err(status)) => Err(status.into()),
             Err(_) => Err(PeerCallError::TimedOut(time_limit)),

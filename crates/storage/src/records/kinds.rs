@@ -131,6 +131,8 @@ kinds! {
     OwnOptOuts = 0x54,
     /// The address to which a message of an erased customer went, in the suppression list.
     ErasedMessage = 0x55,
+    /// The latest rebuild of the system group and the suppression list, in the system group.
+    SystemRebuild = 0x56,
     /// The restore of the cluster, in the system group.
     Restoration = 0x58,
     /// The schedule and progress of scrubs, in the system group.
@@ -470,6 +472,7 @@ impl RowKind {
             | Self::JoinToken
             | Self::ListGroup
             | Self::Rebuild
+            | Self::SystemRebuild
             | Self::JobRun
             | Self::EndedSessions
             | Self::ArchiveStatus
@@ -559,6 +562,7 @@ impl RowKind {
             | Self::SyncedList
             | Self::SyncedMember
             | Self::Rebuild
+            | Self::SystemRebuild
             | Self::TombstoneCopy
             | Self::JobRun
             | Self::EndedSessions

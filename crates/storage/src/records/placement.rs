@@ -3,6 +3,10 @@
 //!
 //! Keys, big endian: kind 0x44 alone for the cluster-wide state; kind 0x45 and the operation (u64); kind 0x46 and the
 //! node (u64); kind 0x47 alone for the balancer. A node without a 0x46 row is unrestricted. Values: layout version 1.
+//! Version 2 of the cluster-wide state and of the balancer appends the fields of data format 11, and is written only if
+//! one of them is set.
+
+use std::collections::BTreeMap;
 
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::balancer::{BalancerPause, BalancerSettings};
@@ -12,8 +16,8 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::cluster::{read_all, read_singleton, write};
-use super::layout::{layout_enum, layout_newtypes, layout_struct};
+use super::cluster::{VERSION, read_all, write};
+use super::layout::{Layout, decode_row, encode_row, layout_enum, layout_newtypes, layout_struct};
 use super::{ReadRowError, key};
 
 layout_newtypes!(OperationId);
@@ -44,9 +48,26 @@ pub struct PlacementRecord {
     pub moved: Vec<ShardId>,
     /// The shards whose leader an operator has chosen.
     pub pins: Vec<LeaderPin>,
+    /// Since when each lost node has been silent. A new controller therefore continues its grace period.
+    pub lost_since: BTreeMap<NodeId, Timestamp>,
+    /// The latest plans that operators have applied, oldest first.
+    pub applied_plans: Vec<AppliedPlan>,
 }
 
-layout_struct!(PlacementRecord { version, last_operation, moved, pins });
+layout_struct!(PlacementRecord { version, last_operation, moved, pins } without { lost_since, applied_plans });
+
+/// A plan that was applied, so that a repeated request can return its operations.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AppliedPlan {
+    /// The plan's version.
+    pub version: u64,
+    /// The id of the last operation before the plan.
+    pub after: u64,
+    /// The id of its own last operation.
+    pub last: u64,
+}
+
+layout_struct!(AppliedPlan { version, after, last });
 
 /// An operator's choice of the node that leads a shard whenever it can.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,12 +108,12 @@ pub struct NodeRestrictionRecord {
 
 layout_struct!(NodeRestrictionRecord { node, restriction, by, reason, since });
 
-layout_struct!(BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second });
+layout_struct!(BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } without { removal_grace_ms, split_above_mib });
 layout_struct!(BalancerPause { by, reason, until });
 
 /// Returns the write that stores the placement state.
 pub fn placement_write(placement: &PlacementRecord) -> RowWrite {
-    write(key::prefix(key::RowKind::Placement).into(), placement)
+    write_extended(key::RowKind::Placement, placement, (placement.lost_since.clone(), placement.applied_plans.clone()))
 }
 
 /// Returns the write that stores an operation.
@@ -115,7 +136,7 @@ pub fn node_restriction_write(node: NodeId, restriction: Option<&NodeRestriction
 
 /// Returns the write that stores the balancer's settings.
 pub fn balancer_write(balancer: &BalancerSettings) -> RowWrite {
-    write(key::prefix(key::RowKind::Balancer).into(), balancer)
+    write_extended(key::RowKind::Balancer, balancer, (balancer.removal_grace_ms, balancer.split_above_mib))
 }
 
 fn delete(key: Bytes) -> RowWrite {
@@ -124,7 +145,8 @@ fn delete(key: Bytes) -> RowWrite {
 
 /// Reads the placement state.
 pub fn placement(records: &dyn Records) -> Result<PlacementRecord, ReadRowError> {
-    Ok(read_singleton(records, key::RowKind::Placement, "placement")?.unwrap_or_default())
+    let (base, (lost_since, applied_plans)) = read_extended(records, key::RowKind::Placement, "placement")?;
+    Ok(PlacementRecord { lost_since, applied_plans, ..base })
 }
 
 /// Reads all operations, oldest first.
@@ -139,5 +161,35 @@ pub fn node_restrictions(records: &dyn Records) -> Result<Vec<NodeRestrictionRec
 
 /// Reads the settings of the balancer, which moves replicas automatically.
 pub fn balancer(records: &dyn Records) -> Result<BalancerSettings, ReadRowError> {
-    Ok(read_singleton(records, key::RowKind::Balancer, "balancer")?.unwrap_or_default())
+    let (base, (removal_grace_ms, split_above_mib)) = read_extended(records, key::RowKind::Balancer, "balancer")?;
+    Ok(BalancerSettings { removal_grace_ms, split_above_mib, ..base })
+}
+
+/// The layout version that has the added fields.
+const EXTENDED: u8 = 2;
+
+fn write_extended<T: Layout + Clone, A: Layout + Default + PartialEq>(
+    kind: key::RowKind,
+    base: &T,
+    added: A,
+) -> RowWrite {
+    let key = key::prefix(kind).into();
+    if added == A::default() {
+        return write(key, base);
+    }
+    RowWrite { key, value: Some(encode_row(EXTENDED, &(base.clone(), added))) }
+}
+
+fn read_extended<T: Layout + Default, A: Layout + Default>(
+    records: &dyn Records,
+    kind: key::RowKind,
+    name: &'static str,
+) -> Result<(T, A), ReadRowError> {
+    let key = key::prefix(kind);
+    let decoded = match records.get(&key)? {
+        None => Ok(Default::default()),
+        Some(value) if value.first() == Some(&VERSION) => decode_row(VERSION, &value).map(|base| (base, A::default())),
+        Some(value) => decode_row(EXTENDED, &value),
+    };
+    decoded.map_err(|cause| ReadRowError::row(name, &key, cause))
 }

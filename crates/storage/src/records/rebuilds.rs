@@ -1,21 +1,22 @@
-//! Shards that were rebuilt from a surviving replica, and copies of tombstones (the records of erased customers). The
-//! survivor may lack recent erasures, so a rebuild repeats them from the copies.
+//! Groups that were rebuilt from a surviving replica, and copies of tombstones (the records of erased customers). A
+//! shard's survivor may lack recent erasures, so a rebuild repeats them from the copies.
 //!
 //! Keys, big endian: kind 0x64 and the shard (u32), in the system group (the Raft group for cluster-wide state). Kind
 //! 0x65, the slot (u16) and the hash (u128), in the group of the suppression list. A copy is kept for as long as its
-//! tombstone. Values, layout version 1.
+//! tombstone. Kind 0x56 alone, in the system group, for a rebuild of that group or the list. Values, layout version 1.
 
 use super::ReadRowError;
-use super::cluster::{read_all, read_range, write};
+use super::cluster::{read_all, read_range, read_singleton, write};
 use super::key::{self, RowKind};
 use super::layout::layout_struct;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::ids::{ReplicaId, ShardId};
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::operation::ReplicaLocation;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
+use jiff::Timestamp;
 
 /// The latest rebuild of a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +33,31 @@ pub struct RebuildRecord {
 }
 
 layout_struct!(RebuildRecord { shard, survivor, replica, catch_up });
+
+/// The latest rebuild of the system group, the suppression list, or both.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct SystemRebuildRecord {
+    /// The nodes that it has removed, in order.
+    pub lost_nodes: Vec<NodeId>,
+    /// The time of the last write in the kept copy of the system group, if that was rebuilt.
+    pub system_complete_at: Option<Timestamp>,
+    /// The same for the suppression list.
+    pub list_complete_at: Option<Timestamp>,
+    /// Whether an operator has allowed messages again.
+    pub is_released: bool,
+}
+
+layout_struct!(SystemRebuildRecord { lost_nodes, system_complete_at, list_complete_at, is_released });
+
+/// Returns the write that stores a rebuild of the system group or the suppression list.
+pub fn system_rebuild_write(rebuild: &SystemRebuildRecord) -> RowWrite {
+    write(key::prefix(RowKind::SystemRebuild).into(), rebuild)
+}
+
+/// Reads the latest such rebuild.
+pub fn system_rebuild(records: &dyn Records) -> Result<Option<SystemRebuildRecord>, ReadRowError> {
+    read_singleton(records, RowKind::SystemRebuild, "system rebuild")
+}
 
 /// Returns the write that stores a rebuild.
 pub fn rebuild_write(rebuild: &RebuildRecord) -> RowWrite {

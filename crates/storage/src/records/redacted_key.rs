@@ -111,6 +111,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::SyncedList
         | RowKind::Rebuild
         | RowKind::TombstoneCopy
+        | RowKind::SystemRebuild
         | RowKind::JobRun
         | RowKind::EndedSessions
         | RowKind::Converted

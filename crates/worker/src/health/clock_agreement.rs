@@ -1,5 +1,8 @@
 //! Compares this node's clock with those of its peers. A node whose clock disagrees leads no shard.
 //!
+//! Only the clocks of nodes with a replica or a vote form the cluster's time. Otherwise dead nodes that await their
+//! removal could deny it a majority.
+//!
 //! The same poll reports the shards that each peer leads, for nodes without a replica of them.
 //!
 //! Polling needs only the peer ports and no Raft leader, so nodes that start together find each other.
@@ -145,7 +148,8 @@ impl ClockMonitor {
         // Reading the clock detects any earlier step before the first peer is polled.
         self.clock.now();
         let began = self.clock.machine_now();
-        self.system.peers().forget_removed(topology);
+        let active = self.system.active_nodes(topology);
+        self.system.peers().follow_members(topology, &active);
         let others = topology.current_nodes().filter(|node| node.node != self.system.node());
         let responses = join_all(others.map(|node| self.read(node))).await;
         let read: Vec<(NodeId, ClockReading)> = responses.iter().map(|(node, read, _)| (*node, *read)).collect();
@@ -157,12 +161,12 @@ impl ClockMonitor {
                 *known = (*known).max((epoch, node));
             }
         }
-        let own = self.clock.reading();
-        let nodes = topology.current_nodes().count();
-        let peer_times: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
-        let known = self.update_readings(&read, topology);
-        let exchange = ClockComparison::from_readings(began.0, own, &peer_times, nodes);
-        let exchange = exchange.and_then(|_| ClockComparison::from_readings(began.0, own, &known, nodes));
+        self.update_readings(&read, topology);
+        let own = active.contains(&self.system.node()).then(|| self.clock.reading());
+        let fresh = read.iter().filter(|(node, _)| active.contains(node)).filter_map(|(_, read)| read.clock());
+        let known = self.readings.iter().filter(|(node, _)| active.contains(node)).map(|(_, (clock, _))| *clock);
+        let compare = |clocks| ClockComparison::from_readings(began.0, clocks, active.len());
+        let exchange = compare(fresh.chain(own).collect()).and_then(|_| compare(known.chain(own).collect()));
         if let Some(exchange) = exchange.filter(|_| witness == ClockReference::Peers) {
             self.clock.record_comparison(exchange);
             self.update_correct_since(exchange, &read);
@@ -183,9 +187,8 @@ impl ClockMonitor {
         (node.node, read.map_or(ClockReading::TooSlow, ClockReading::Clock), response.led_shards)
     }
 
-    /// Stores the new readings and returns those of all peers, using an earlier reading for a peer that did not
-    /// respond.
-    fn update_readings(&mut self, read: &[(NodeId, ClockReading)], topology: &Topology) -> Vec<Timestamp> {
+    /// Stores the new readings, and keeps the earlier one of a peer that did not respond.
+    fn update_readings(&mut self, read: &[(NodeId, ClockReading)], topology: &Topology) {
         let now = self.clock.machine_now();
         for (node, read) in read {
             if let Some(clock) = read.clock() {
@@ -194,7 +197,6 @@ impl ClockMonitor {
         }
         let is_current = |node: &NodeId| topology.current_nodes().any(|current| current.node == *node);
         self.readings.retain(|node, (_, at)| is_current(node) && now.since(*at) < READING_VALID_FOR);
-        self.readings.values().map(|(clock, _)| *clock).collect()
     }
 
     /// Records since when each peer's clock has been correct.

@@ -3,13 +3,14 @@
 mod cluster;
 mod fitness;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use baton_control::clock::ClockVerdict;
-use baton_placement::fitness::{Fitness, NodeCondition};
+use baton_placement::fitness::{Fitness, NodeCondition, ProviderRun};
 use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_storage::log::RaftLog;
 use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
@@ -35,6 +36,8 @@ pub struct NodeReadiness {
     stopping: AtomicBool,
     /// Why this node cannot use its files or make decisions, if it cannot.
     failure: watch::Sender<Option<String>>,
+    /// How this node's attempts at each provider have ended lately.
+    provider_runs: watch::Sender<BTreeMap<String, ProviderRun>>,
     pub(super) syncs: Arc<SyncTimer>,
     verdicts: Mutex<VerdictLog>,
     /// The latest verdict and measurements, for the peers and for leadership transfers.
@@ -62,6 +65,7 @@ impl NodeReadiness {
             leadership: OnceLock::new(),
             stopping: AtomicBool::new(false),
             failure: watch::Sender::default(),
+            provider_runs: watch::Sender::default(),
             syncs,
             verdicts: Mutex::new(VerdictLog::new()),
             fitness: watch::Sender::new((Fitness::Excluded, NodeCondition::default())),
@@ -91,6 +95,11 @@ impl NodeReadiness {
     /// Records why this node cannot use its files or make decisions, or `None` if it can.
     pub(super) fn set_failure(&self, failure: Option<String>) {
         self.failure.send_replace(failure);
+    }
+
+    /// Records how this node's attempts at each provider have ended lately.
+    pub fn set_provider_runs(&self, runs: BTreeMap<String, ProviderRun>) {
+        self.provider_runs.send_replace(runs);
     }
 
     /// Records when this node's certificate chain expires, and why other nodes reject it, if they do.

@@ -20,10 +20,7 @@ impl TopologyUpdate {
         scope: PlanScope,
         by: &str,
     ) -> Result<Vec<MoveOperation>, ClusterError> {
-        // The balancer may have been paused since it decided to act.
-        if self.topology.balancer.paused_at(self.at).is_some() {
-            return Err(refused("the balancer is paused".to_owned()));
-        }
+        self.refuse_while_paused()?;
         // A move to a lost node would never finish, and would block the later moves of its shard.
         let targets_lost_node = |operation: &MoveOperation| lost.contains(&operation.to.node);
         for operation in self.cancel_where_possible(targets_lost_node)? {
@@ -31,6 +28,11 @@ impl TopologyUpdate {
         }
         let plan = plan_within(&self.layout().without(lost), scope);
         self.start_plan(&plan, by)
+    }
+
+    /// The balancer may have been paused since it decided to act.
+    pub(crate) fn refuse_while_paused(&self) -> Result<(), ClusterError> {
+        self.topology.balancer.paused_at(self.at).is_none().ok_or_else(|| refused("the balancer is paused".to_owned()))
     }
 
     /// Pauses, resumes or throttles the balancer, and returns its new settings. Omitted values stay unchanged.
@@ -41,7 +43,16 @@ impl TopologyUpdate {
                 balancer.paused = Some(BalancerPause { by, reason, until: self.at + duration });
             }
             BalancerRequest::Resume => balancer.paused = None,
-            BalancerRequest::Throttle { patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } => {
+            BalancerRequest::Throttle {
+                patience_ms,
+                moves_at_once,
+                moves_per_node,
+                snapshot_mib_per_second,
+                removal_grace_ms,
+                split_above_mib,
+            } => {
+                balancer.removal_grace_ms = removal_grace_ms.or(balancer.removal_grace_ms);
+                balancer.split_above_mib = split_above_mib.or(balancer.split_above_mib);
                 balancer.patience_ms = patience_ms.unwrap_or(balancer.patience_ms);
                 balancer.moves_at_once = moves_at_once.unwrap_or(balancer.moves_at_once);
                 balancer.moves_per_node = moves_per_node.unwrap_or(balancer.moves_per_node);

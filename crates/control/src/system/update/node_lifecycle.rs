@@ -1,40 +1,38 @@
-//! Topology updates for a node's lifecycle: maintenance, draining, decommissioning and removal. None of them may cost a
-//! Raft group its quorum.
+//! Topology updates for a node that stays a member: maintenance, draining, its configuration and its loss. None of them
+//! may cost a Raft group its quorum.
 //!
 //! An operator can restrict a node in two ways. In *maintenance* it keeps its replicas but leads no shards. While it is
 //! being *decommissioned*, its replicas also move away.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::plural::counted;
-use baton_placement::observed::{QuorumAtRisk, RaftGroup, is_majority};
-use baton_placement::operation::{MoveOperation, MoveState};
-use baton_placement::plan::{REPLICAS, plan, replacement_leaders};
+use baton_placement::observed::QuorumAtRisk;
+use baton_placement::operation::MoveOperation;
+use baton_placement::plan::replacement_leaders;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
-use baton_storage::records::{
-    NodeRestriction, NodeRestrictionRecord, node_deletion, node_restriction_write, node_write,
-};
+use baton_storage::records::{NodeRestriction, NodeRestrictionRecord, node_restriction_write, node_write};
+use jiff::Timestamp;
 
 use super::requests::DrainOutcome;
-use super::{TopologyUpdate, refused};
+use super::{TopologyUpdate, no_such_node, refused};
 use crate::system::audit::AuditedCall;
-use crate::system::replicas::fewest_zones;
 
 impl TopologyUpdate {
     /// Puts a node into maintenance, so that it can be stopped for a while. Refuses if stopping it would cost a quorum.
     pub fn begin_maintenance(&mut self, node: NodeId, by: &str, reason: &str) -> Result<(), ClusterError> {
-        if self.restriction(node) == Some(NodeRestriction::Decommissioning) {
+        if self.topology.restriction(node) == Some(NodeRestriction::Decommissioning) {
             return Err(refused(format!("node {node} is being decommissioned, so it already leads no shards")));
         }
         let observed = self.topology.complete_observed(self.observed.clone());
-        observed.may_stop(node).map_err(|risk| refused(describe_quorum_risk(node, &risk)))?;
+        observed.may_stop(node).map_err(|risk| ClusterError::not_yet(describe_quorum_risk(node, &risk)))?;
         for shard in self.topology.shards.keys() {
             let planned: Vec<_> = self.topology.planned_replicas(*shard).iter().map(|placed| placed.node).collect();
             if let Some(other) = self.other_in_maintenance(&planned, node).filter(|_| planned.contains(&node)) {
-                return Err(refused(format!(
+                return Err(ClusterError::not_yet(format!(
                     "shard {shard} would lose quorum without node {node} once its move has finished, because node \
                      {other} is in maintenance: end that first, or cancel the move"
                 )));
@@ -46,7 +44,8 @@ impl TopologyUpdate {
     /// Returns a node in maintenance among a shard's `replicas`, other than `node`. As in `may_stop`, a shard with
     /// fewer than three replicas needs them all anyway.
     pub(super) fn other_in_maintenance(&self, replicas: &[NodeId], node: NodeId) -> Option<NodeId> {
-        let is_away = |other: &NodeId| *other != node && self.restriction(*other) == Some(NodeRestriction::Maintenance);
+        let is_away =
+            |other: &NodeId| *other != node && self.topology.restriction(*other) == Some(NodeRestriction::Maintenance);
         replicas.iter().copied().find(is_away).filter(|_| replicas.len() > 2)
     }
 
@@ -56,17 +55,13 @@ impl TopologyUpdate {
         if self.topology.was_removed(node) || self.is_being_replaced(node) {
             return Ok(());
         }
-        if self.restriction(node) == Some(NodeRestriction::Decommissioning) {
+        if self.topology.restriction(node) == Some(NodeRestriction::Decommissioning) {
             return Err(refused(format!(
                 "node {node} is being decommissioned, not in maintenance: run `baton cluster recommission {node}` to \
                  return it to service"
             )));
         }
         self.set_restriction(node, None, "", "")
-    }
-
-    pub(super) fn restriction(&self, node: NodeId) -> Option<NodeRestriction> {
-        self.topology.restrictions.get(&node).map(|record| record.restriction)
     }
 
     /// Sets a node's restriction, or clears it with `None`.
@@ -78,7 +73,7 @@ impl TopologyUpdate {
         reason: &str,
     ) -> Result<(), ClusterError> {
         if !self.topology.nodes.contains_key(&node) {
-            return Err(refused(format!("node {node} does not exist")));
+            return Err(no_such_node(node));
         }
         let by = by.to_owned();
         let reason = reason.to_owned();
@@ -93,14 +88,14 @@ impl TopologyUpdate {
     }
 
     /// Stores and audits the gRPC address, zone and capacity that a node was restarted with. Writes nothing if a
-    /// concurrent caller has stored them already, because every write invalidates rebalancing plans.
+    /// concurrent caller has stored them already.
     pub(crate) fn configure_node(&mut self, node: NodeId, configured: AdvertisedConfig) -> Result<(), ClusterError> {
         if !self.topology.has_outdated_config(node, &configured) {
             return Ok(());
         }
         self.administer(AuditedCall::new("configure", &AuditActor::node(node)), |update| {
             let record = update.topology.nodes.get_mut(&node);
-            let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
+            let record = record.ok_or_else(|| no_such_node(node))?;
             record.grpc_address = configured.grpc_address;
             record.zone = configured.zone;
             record.capacity = configured.capacity;
@@ -112,7 +107,7 @@ impl TopologyUpdate {
     /// Stores a peer address that is known to lead to the node.
     pub(crate) fn change_address(&mut self, node: NodeId, address: &str) -> Result<(), ClusterError> {
         let record = self.topology.nodes.get_mut(&node);
-        let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
+        let record = record.ok_or_else(|| no_such_node(node))?;
         address.clone_into(&mut record.peer_address);
         self.writes.push(node_write(record));
         Ok(())
@@ -122,7 +117,7 @@ impl TopologyUpdate {
     /// which it may be leading in place of an unreachable node.
     pub fn drain(&mut self, node: NodeId, led: &BTreeSet<ShardId>) -> Result<DrainOutcome, ClusterError> {
         if !self.topology.nodes.contains_key(&node) {
-            return Err(refused(format!("node {node} does not exist")));
+            return Err(no_such_node(node));
         }
         let mut drained = DrainOutcome::default();
         let layout = self.layout();
@@ -143,115 +138,10 @@ impl TopologyUpdate {
         Ok(drained)
     }
 
-    /// Starts moving all replicas off a node. Refuses if they do not fit elsewhere, or would span fewer failure zones.
-    pub fn decommission(&mut self, node: NodeId, by: &str, reason: &str) -> Result<Vec<MoveOperation>, ClusterError> {
-        if self.topology.was_removed(node) {
-            return Ok(Vec::new());
-        }
-        let zones = fewest_zones(&self.topology.layout());
-        self.set_restriction(node, Some(NodeRestriction::Decommissioning), by, reason)?;
-        self.cancel_where_possible(|operation| operation.to.node == node)?;
-        let layout = self.layout();
-        let plan = plan(&layout);
-        plan.stuck.iter().try_for_each(|(shard, _)| self.refuse_while_splitting(*shard))?;
-        let targets = |shard: ShardId| layout.nodes.keys().map(move |target| (*target, shard));
-        for (target, shard) in plan.stuck.iter().flat_map(|(shard, _)| targets(*shard)) {
-            if layout.nodes[&target].takes_replicas
-                && !plan.after.shards[&shard].contains(&target)
-                && !self.observed.unreachable.contains(&target)
-            {
-                return Err(refused(format!(
-                    "node {target} has too little disk space for the replicas of node {node}: free up space, or add a node first"
-                )));
-            }
-        }
-        if !plan.stuck.is_empty() {
-            let open = layout.nodes.values().filter(|candidate| candidate.takes_replicas).count();
-            let down: BTreeSet<NodeId> =
-                self.observed.unreachable.iter().copied().filter(|other| *other != node).collect();
-            let (down, advice) = match down.len() {
-                0 => (String::new(), "Add a node first"),
-                _ => (format!(" {} down,", nodes_with_verb(&down)), "Bring all nodes back, or add a node first"),
-            };
-            return Err(refused(format!(
-                "{} would have nowhere to go: {} would remain,{down} and each shard has up to {REPLICAS} replicas. \
-                 {advice}",
-                counted(plan.stuck.len(), "replica"),
-                counted(open, "node")
-            )));
-        }
-        let left = fewest_zones(&plan.after);
-        if left < zones {
-            return Err(refused(format!(
-                "shards would span {} instead of {zones}: add a node in the same failure zone as node {node} first",
-                counted(left, "failure zone")
-            )));
-        }
-        self.start_plan(&plan, by)
-    }
-
-    /// Removes a node that has no replicas left. Succeeds if it is already removed, for example because it was
-    /// replaced.
-    pub fn remove_node(&mut self, node: NodeId) -> Result<(), ClusterError> {
-        if self.topology.was_removed(node) {
-            return Ok(());
-        }
-        if !self.topology.nodes.contains_key(&node) {
-            return Err(refused(format!("node {node} does not exist")));
-        }
-        let is_on_node = |shard: &&ShardId| self.topology.replica_on(**shard, node).is_some();
-        let replicas = self.topology.shards.keys().filter(is_on_node).count();
-        let leaves = |operation: &&MoveOperation| operation.from.is_some_and(|from| from.node == node);
-        let touches = |operation: &&MoveOperation| {
-            operation.state.may_change_membership() && (operation.to.node == node || leaves(operation))
-        };
-        let operations = self.topology.operations.values().filter(touches).count();
-        if replicas + operations > 0 {
-            return Err(refused(format!(
-                "node {node} has {} and {} in progress: decommission it and wait for the moves to finish",
-                counted(replicas, "replica"),
-                counted(operations, "operation")
-            )));
-        }
-        let deleting =
-            self.topology.operations.values().filter(leaves).filter(|left| left.state == MoveState::Deleting);
-        let deleting: Vec<MoveOperation> = deleting.cloned().collect();
-        if !deleting.is_empty() && !self.observed.unreachable.contains(&node) {
-            return Err(refused(format!(
-                "node {node} is still deleting the data of {}: wait for it to finish",
-                counted(deleting.len(), "replica")
-            )));
-        }
-        let voters = self.observed.voters.get(&RaftGroup::System).cloned().unwrap_or_default();
-        let rest: BTreeSet<NodeId> = voters.iter().copied().filter(|voter| *voter != node).collect();
-        let down: BTreeSet<NodeId> = rest.intersection(&self.observed.unreachable).copied().collect();
-        if rest.len() < voters.len() && !is_majority(rest.len() - down.len(), &rest) {
-            return Err(refused(format!(
-                "the system group would lose quorum without the vote of node {node}, because {} down. Bring back or \
-                 remove every node that is down first",
-                nodes_with_verb(&down)
-            )));
-        }
-        // An unreachable node cannot confirm that it has deleted its old replicas, so stop waiting for that.
-        for operation in deleting {
-            self.set_operation_state(&operation, MoveState::Done);
-        }
-        self.set_restriction(node, None, "", "")?;
-        self.topology.nodes.remove(&node);
-        self.writes.push(node_deletion(node));
-        Ok(())
-    }
-
-    /// Returns a decommissioned node to service, and cancels the moves off it that can still be cancelled.
-    pub fn recommission(&mut self, node: NodeId, by: &str) -> Result<(), ClusterError> {
-        if self.restriction(node) == Some(NodeRestriction::Maintenance) {
-            return Err(refused(format!(
-                "node {node} is in maintenance and keeps its replicas: run `baton cluster maintenance {node} --off` \
-                 to return it to service"
-            )));
-        }
-        self.set_restriction(node, None, by, "")?;
-        self.cancel_where_possible(|operation| operation.from.is_some_and(|from| from.node == node)).map(|_| ())
+    /// Records since when each lost node has been silent.
+    pub(crate) fn set_lost_nodes(&mut self, mut lost_since: BTreeMap<NodeId, Timestamp>) {
+        lost_since.retain(|node, _| self.topology.nodes.contains_key(node));
+        self.topology.placement.lost_since = lost_since;
     }
 
     /// Cancels the matching operations that can still be cancelled, and returns them.

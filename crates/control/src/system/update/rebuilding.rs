@@ -10,11 +10,11 @@ use baton_placement::observed::RaftGroup;
 use baton_placement::operation::{MoveOperation, MoveState, ReplicaLocation};
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
-use baton_storage::records::rebuilds::{RebuildRecord, rebuild_write};
+use baton_storage::records::rebuilds::{RebuildRecord, SystemRebuildRecord, rebuild_write, system_rebuild_write};
 use baton_storage::records::{PlacedReplica, ShardRecord, shard_write};
 use jiff::{SignedDuration, Timestamp};
 
-use super::{TopologyUpdate, refused};
+use super::{TopologyUpdate, no_such_shard, refused};
 use crate::system::replicas::replica_location;
 
 /// What a rebuild keeps and gives up.
@@ -39,8 +39,7 @@ impl RebuildPlan {
 impl TopologyUpdate {
     /// Plans a rebuild without starting it. Fails if a rebuild is unnecessary or impossible.
     pub fn plan_rebuild(&self, shard: ShardId) -> Result<RebuildPlan, ClusterError> {
-        let record =
-            self.topology.shards.get(&shard).ok_or_else(|| refused(format!("shard {shard} does not exist")))?;
+        let record = self.topology.shards.get(&shard).ok_or_else(|| no_such_shard(shard))?;
         if !self.observed.has_lost_majority(RaftGroup::Shard(shard)) {
             return Err(refused(format!(
                 "a majority of the replicas of shard {shard} is reachable, so it recovers by itself"
@@ -126,6 +125,32 @@ impl TopologyUpdate {
         }
         self.put_rebuild(rebuild);
         Ok(())
+    }
+
+    /// Stores a [rebuild of the system group or the suppression list](crate::system::rebuild), and removes its lost
+    /// nodes although they have replicas. Those are repaired like any others.
+    pub(in crate::system) fn record_system_rebuild(
+        &mut self,
+        rebuild: SystemRebuildRecord,
+    ) -> Result<(), ClusterError> {
+        self.cancel_where_possible(|operation| rebuild.lost_nodes.contains(&operation.to.node))?;
+        for node in &rebuild.lost_nodes {
+            self.delete_node(*node);
+        }
+        self.put_system_rebuild(rebuild);
+        Ok(())
+    }
+
+    /// Allows messages again after such a rebuild.
+    pub fn release_system_rebuild(&mut self) {
+        if let Some(rebuild) = self.topology.unreleased_system_rebuild().cloned() {
+            self.put_system_rebuild(SystemRebuildRecord { is_released: true, ..rebuild });
+        }
+    }
+
+    fn put_system_rebuild(&mut self, rebuild: SystemRebuildRecord) {
+        self.writes.push(system_rebuild_write(&rebuild));
+        self.topology.system_rebuild = Some(rebuild);
     }
 
     fn put_rebuild(&mut self, rebuild: RebuildRecord) {

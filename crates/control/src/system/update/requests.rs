@@ -12,6 +12,8 @@ pub struct MoveRequest {
     pub from: Option<NodeId>,
     /// The target node.
     pub to: NodeId,
+    /// Whether the shard may end up with two replicas in one zone.
+    pub is_forced: bool,
     /// The caller.
     pub by: String,
 }
@@ -69,9 +71,13 @@ pub enum BalancerRequest {
         patience_ms: Option<u32>,
         /// The most concurrent moves in the cluster.
         moves_at_once: Option<u32>,
-        /// The most concurrent moves to or from one node.
+        /// The most replicas that one node sends or receives concurrently.
         moves_per_node: Option<u32>,
         /// The bandwidth limit of one snapshot transfer. Zero restores each node's configured limit.
         snapshot_mib_per_second: Option<u32>,
+        /// How long a lost node must have been silent before it is removed.
+        removal_grace_ms: Option<u32>,
+        /// The size above which a shard is split.
+        split_above_mib: Option<u32>,
     },
 }

@@ -3,18 +3,21 @@
 
 use std::cmp::Reverse;
 
+use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
+use baton_placement::layout::ClusterLayout;
 use baton_placement::observed::{MoveTargetError, ObservedState};
 use baton_placement::operation::OperationId;
-use baton_placement::split::SplitState;
+use baton_placement::split::{PlannedSplit, SplitState, next_split};
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::job_runs::job_run_write;
 use baton_storage::records::splits::{SplitRecord, slot_table_write, split_write};
 use baton_storage::records::{LeaderPin, PlacedReplica, ShardRecord, shard_write};
 
-use super::{ENDED_OPERATIONS_MAX, TopologyUpdate, no_such_shard, refused};
+use super::{ENDED_OPERATIONS_MAX, TopologyUpdate, already_started, no_such_shard, refused};
+use crate::system::SystemGroup;
 use crate::system::topology::Topology;
 
 /// What to split.
@@ -24,6 +27,19 @@ pub enum SplitTarget {
     Shard(ShardId),
     /// The shards with the most slots, until the cluster has this many shards.
     Count(u32),
+}
+
+impl SystemGroup {
+    /// Returns the shard that the cluster should split next, given its `layout`. Splits go one at a time.
+    pub fn next_split(&self, topology: &Topology, layout: &ClusterLayout) -> Option<PlannedSplit> {
+        let may_split = topology.format() >= Some(DataFormat::UNATTENDED)
+            && self.has_documents()
+            && topology.catch_up().is_none()
+            && topology.shards.keys().all(|shard| topology.unreleased_rebuild(*shard).is_none())
+            && topology.splits.values().all(|split| split.state.is_finished());
+        let bytes_max = u64::from(topology.balancer.split_above_mib()) << 20;
+        may_split.then(|| next_split(layout, &topology.slots, bytes_max))?
+    }
 }
 
 impl Topology {
@@ -59,11 +75,11 @@ impl Topology {
 }
 
 impl TopologyUpdate {
-    /// Queues the splits that `target` needs and returns them, including those already queued. Idempotent.
+    /// Queues the splits that `target` needs and returns them, including those of an earlier call. Idempotent.
     pub fn request_splits(&mut self, target: SplitTarget, by: &str) -> Result<Vec<SplitRecord>, ClusterError> {
         if self.topology.shards.is_empty() {
-            return Err(refused(
-                "a shard cannot be split before all nodes have joined: see `baton cluster status`".to_owned(),
+            return Err(ClusterError::not_yet(
+                "a shard cannot be split before all nodes have joined: see `baton cluster status`",
             ));
         }
         let mut open: Vec<_> =
@@ -75,6 +91,7 @@ impl TopologyUpdate {
         match target {
             SplitTarget::Shard(shard) => {
                 open.retain(|split| split.shard == shard);
+                open.extend(self.done_splits().filter(|split| split.shard == shard).cloned());
                 if open.is_empty() {
                     open.push(self.queue_split(&mut table, shard, by)?);
                 }
@@ -85,6 +102,11 @@ impl TopologyUpdate {
                     table.count(),
                     Slot::COUNT
                 )));
+            }
+            SplitTarget::Count(count) if count == table.count() => {
+                let last_call = self.topology.splits.values().rfind(|split| split.by == by).map(|split| split.begun_at);
+                open.extend(self.done_splits().filter(|split| Some(split.begun_at) == last_call).cloned());
+                open.sort_by_key(|split| split.id);
             }
             SplitTarget::Count(count) => {
                 for _ in table.count()..count {
@@ -97,15 +119,11 @@ impl TopologyUpdate {
         Ok(open)
     }
 
+    fn done_splits(&self) -> impl Iterator<Item = &SplitRecord> {
+        self.topology.splits.values().filter(|split| split.state == SplitState::Done)
+    }
+
     fn queue_split(&mut self, table: &mut SlotTable, shard: ShardId, by: &str) -> Result<SplitRecord, ClusterError> {
-        if let Some(done) =
-            self.topology.splits.values().find(|split| split.shard == shard && split.state == SplitState::Done)
-        {
-            return Err(refused(format!(
-                "shard {shard} was already split into shards {} and {}",
-                done.first.shard, done.second.shard
-            )));
-        }
         table.slots(shard).ok_or_else(|| no_such_shard(shard))?;
         table.halves(shard).ok_or_else(|| refused(format!("shard {shard} has only one slot, and cannot be split")))?;
         if let Some(parent) = self.topology.shards.get(&shard) {
@@ -178,7 +196,7 @@ impl TopologyUpdate {
             state if state.is_finished() => {
                 Err(refused(format!("operation {id} has already ended: {}", state.as_str())))
             }
-            _ => Err(refused(format!(
+            _ => Err(already_started(format!(
                 "cannot cancel operation {id}: shard {} is copied, and may already be sealed",
                 split.shard
             ))),
@@ -198,7 +216,10 @@ impl TopologyUpdate {
         match self.topology.running_splits().find(|split| split.shard == shard) {
             Some(split) => {
                 let or_cancel = if split.state.may_be_cancelled() { ", or cancel it" } else { "" };
-                Err(refused(format!("shard {shard} is being split: wait for operation {}{or_cancel}", split.id)))
+                Err(already_started(format!(
+                    "shard {shard} is being split: wait for operation {}{or_cancel}",
+                    split.id
+                )))
             }
             None => Ok(()),
         }

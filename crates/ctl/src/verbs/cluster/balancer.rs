@@ -51,10 +51,10 @@ impl ResumeBalancerArgs {
 /// Change how fast replicas move. Omitted options keep their values.
 #[derive(Debug, clap::Args)]
 pub struct ClusterThrottleArgs {
-    /// Maximum number of shards whose replicas move at the same time
+    /// Maximum number of shards whose replicas move at the same time, not counting repairs
     #[arg(long = "max-concurrent-moves", value_name = "COUNT")]
     moves_at_once: Option<u32>,
-    /// Maximum number of replicas that move to or from one node at the same time
+    /// Maximum number of replicas that one node sends or receives at the same time
     #[arg(long, value_name = "COUNT")]
     moves_per_node: Option<u32>,
     /// Bandwidth limit for each snapshot transfer; 0 uses each node's configured limit
@@ -63,6 +63,12 @@ pub struct ClusterThrottleArgs {
     /// Time for which a node may be unreachable, or the cluster unbalanced, before replicas move, such as `10m`
     #[arg(long = "down-after", value_name = "DURATION", value_parser = parse_duration)]
     down_after: Option<SignedDuration>,
+    /// Time for which a lost node may be unreachable before it is removed from the cluster, such as `6h`
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    remove_after: Option<SignedDuration>,
+    /// Size above which a shard is split
+    #[arg(long, value_name = "MIB")]
+    split_above_mib: Option<u32>,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -70,10 +76,27 @@ pub struct ClusterThrottleArgs {
 
 impl ClusterThrottleArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { moves_at_once, moves_per_node, snapshot_mib_per_second, down_after, by } = self;
-        let patience_ms = down_after.map(|down_after| u32::try_from(down_after.as_millis()).unwrap_or(u32::MAX));
-        let request =
-            admin::SetThrottlesRequest { by, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second };
+        let Self {
+            moves_at_once,
+            moves_per_node,
+            snapshot_mib_per_second,
+            down_after,
+            remove_after,
+            split_above_mib,
+            by,
+        } = self;
+        let millis = |duration: SignedDuration| u32::try_from(duration.as_millis()).unwrap_or(u32::MAX);
+        let patience_ms = down_after.map(millis);
+        let removal_grace_ms = remove_after.map(millis);
+        let request = admin::SetThrottlesRequest {
+            by,
+            patience_ms,
+            moves_at_once,
+            moves_per_node,
+            snapshot_mib_per_second,
+            removal_grace_ms,
+            split_above_mib,
+        };
         let call = async |node: baton_client::Node, request| node.cluster().set_throttles(request).await;
         Ok(build_output(&connection.client().ask(request, call).await?))
     }
@@ -83,9 +106,17 @@ fn build_output(balancer: &admin::Balancer) -> CommandOutput {
     CommandOutput::new(json::from_pb(balancer), text(balancer))
 }
 
-/// Describes the balancer's settings in a sentence or two.
+/// Describes the balancer's settings.
 fn text(balancer: &admin::Balancer) -> String {
-    let admin::Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+    let admin::Balancer {
+        paused,
+        patience_ms,
+        moves_at_once,
+        moves_per_node,
+        snapshot_mib_per_second,
+        removal_grace_ms,
+        split_above_mib,
+    } = balancer;
     let down_after = SignedDuration::from_millis(i64::from(*patience_ms));
     let begins = paused.as_ref().map_or_else(
         || format!("replicas move automatically after {down_after:#} of node downtime or imbalance"),
@@ -96,7 +127,12 @@ fn text(balancer: &admin::Balancer) -> String {
         rate => format!("at {rate} MiB/s each"),
     };
     let moves = counted(moves_at_once, "move");
-    format!("{begins}\nat most {moves} at a time, and {moves_per_node} per node; snapshots are sent {rate}")
+    let limits =
+        format!("at most {moves} at a time besides repairs, and {moves_per_node} per node; snapshots are sent {rate}");
+    let remove_after = SignedDuration::from_millis(i64::from(*removal_grace_ms));
+    format!(
+        "{begins}\n{limits}\na lost node is removed after {remove_after:#}, and a shard is split above {split_above_mib} MiB"
+    )
 }
 
 /// Describes who paused the balancer, until when and why.
@@ -118,13 +154,16 @@ mod tests {
             patience_ms: 300_000,
             moves_at_once: 2,
             moves_per_node: 1,
+            removal_grace_ms: 86_400_000,
+            split_above_mib: 100,
             ..Default::default()
         };
         let expected = "the balancer is paused by ada until 2026-12-17T12:00:00Z: new disks\n\
-                        at most 2 moves at a time, and 1 per node; snapshots are sent \
-                        at each node's configured rate";
+                        at most 2 moves at a time besides repairs, and 1 per node; snapshots are sent \
+                        at each node's configured rate\n\
+                        a lost node is removed after 24h, and a shard is split above 100 MiB";
         assert_eq!(text(&balancer), expected);
         let working = text(&admin::Balancer { paused: None, snapshot_mib_per_second: 10, ..balancer });
-        assert!(working.contains("after 5m") && working.ends_with("at 10 MiB/s each"), "{working}");
+        assert!(working.contains("after 5m") && working.contains("at 10 MiB/s each"), "{working}");
     }
 }

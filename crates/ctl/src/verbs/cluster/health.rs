@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use baton_client::ClientConfig;
 use baton_model::plural::{agreeing, counted};
-use baton_wire::kill_switch;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
@@ -79,25 +78,14 @@ pub(crate) async fn wait_until_healthy(
 pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Result<CommandOutput, CliError> {
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
-    let mut findings: Vec<_> = baton_wire::health::findings(&cluster).into_iter().map(|finding| finding.text).collect();
     let warnings = event_warnings(&cluster);
-    findings.extend(source::status::findings(connection, now).await);
+    // The API key may not read the sources.
+    let sources = source::status::fetch_sources(connection, String::new()).await.unwrap_or_default();
     let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
     let stats = if is_whole { recent_stats(connection).await } else { None };
-    let manual = cluster.kill_switches.iter().filter(|switch| !switch.automatic);
-    let mut delivery_warnings: Vec<_> = manual.map(kill_switch::describe).collect();
-    delivery_warnings.extend(cluster.kill_switches.iter().filter_map(|it| kill_switch::expiry(it, stats.as_ref()?)));
-    delivery_warnings.extend(baton_wire::health::delivery_warnings(&cluster));
-    let queued = stats.iter().flat_map(|stats| &stats.rows).filter(|row| row.queued > 0);
-    delivery_warnings.extend(queued.map(|row| {
-        let enrolments = counted(row.queued, "enrolment");
-        format!("journey {} has {enrolments} waiting for a place, because a customer has too many others", row.journey)
-    }));
-    let dead = stats.iter().flat_map(|stats| &stats.rows).filter(|row| row.dead > 0);
-    delivery_warnings.extend(dead.map(|row| {
-        let messages = counted(row.dead, "dead message");
-        format!("journey {} has {messages} to retry or drop; see `baton message list --state dead`", row.journey)
-    }));
+    let health = baton_wire::health::report(&cluster, &sources, &stats.clone().unwrap_or_default(), now);
+    let findings: Vec<_> = health.findings.into_iter().map(|finding| finding.text).collect();
+    let delivery_warnings = health.warnings;
     // They do not make the cluster unhealthy, because an operator cannot fix them.
     let unknown: Option<u64> = stats.map(|stats| stats.rows.iter().map(|row| row.unknown).sum());
     let value = json!({
@@ -112,7 +100,7 @@ pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Re
     let is_healthy = findings.is_empty();
     let mut lines = findings;
     if is_healthy {
-        let nodes = cluster.nodes.len();
+        let nodes = cluster.nodes.iter().filter(|node| node.ready).count();
         let shards = cluster.shards.len();
         let are = agreeing(nodes, "is", "are");
         let have = agreeing(shards, "has", "have");

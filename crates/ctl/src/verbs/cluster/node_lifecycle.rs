@@ -1,11 +1,10 @@
-//! `baton cluster drain`, `maintenance`, `decommission`, `recommission` and `remove`
+//! `baton cluster drain`, `maintenance`, `recommission` and `remove`
 
 use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use serde_json::json;
 
-use super::operations;
 use super::wait::WaitArgs;
 use crate::verbs::by::by;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
@@ -91,46 +90,6 @@ impl ClusterMaintenanceArgs {
     }
 }
 
-/// Move all replicas off a node.
-#[derive(Debug, clap::Args)]
-pub struct ClusterDecommissionArgs {
-    /// Id of the node
-    node: u64,
-    /// Show what would move, or why nothing can, but change nothing
-    #[arg(long)]
-    dry_run: bool,
-    /// Reason to record in the audit log
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    reason: String,
-    /// Name to record in the audit log
-    #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
-    by: String,
-    #[command(flatten)]
-    wait: WaitArgs,
-}
-
-impl ClusterDecommissionArgs {
-    pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { node, dry_run, reason, by, wait } = self;
-        let request = admin::DecommissionRequest { node, by, reason, dry_run };
-        let call = async |node: baton_client::Node, request| node.cluster().decommission(request).await;
-        let mut operations = connection.client().tell(request, call).await?;
-        if dry_run {
-            let replicas = counted(operations.operations.len(), "replica");
-            let text = format!("{replicas} would leave node {node}; nothing was changed");
-            return Ok(CommandOutput::new(json::from_pb(&operations), text));
-        }
-        if wait.max().is_some() {
-            // The balancer, a replacement or an earlier call may have begun some of the moves.
-            let mut earlier = operations::fetch_operations(connection).await?.operations;
-            earlier.retain(|other| other.from == node && !other.cancelling && !operations::is_finished(other));
-            earlier.retain(|other| operations.operations.iter().all(|begun| begun.id != other.id));
-            operations.operations.append(&mut earlier);
-        }
-        operations::report_started(connection, &operations, wait).await
-    }
-}
-
 /// Cancel the decommissioning of a node.
 #[derive(Debug, clap::Args)]
 pub struct ClusterRecommissionArgs {
@@ -165,7 +124,7 @@ impl ClusterRemoveArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { node, by } = self;
         let call = async |node: baton_client::Node, request| node.cluster().remove_node(request).await;
-        connection.client().tell(admin::RemoveNodeRequest { node, by }, call).await?;
+        connection.client().ask(admin::RemoveNodeRequest { node, by }, call).await?;
         Ok(CommandOutput::new(
             json!({"node": node, "removed": true}),
             format!("removed node {node} from the cluster; stop it, unless another node has replaced it on its host"),

@@ -104,6 +104,9 @@ pub(super) async fn report_started(
     let rows = |operations: &admin::Operations| text(&operations.operations);
     let text = match operations.operations.len() {
         0 => "no replicas need to move".to_owned(),
+        _ if operations.operations.iter().all(is_finished) => {
+            format!("{}\n\nan earlier request has done this", rows(operations))
+        }
         count => {
             let started = counted(count, "operation");
             format!("{}\n\nstarted {started}; follow the progress with `baton cluster watch`", rows(operations))

@@ -49,12 +49,12 @@ impl ApplyPlanArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let request = admin::ApplyPlanRequest { version: self.version, by: self.by };
         let call = async |node: baton_client::Node, request| node.cluster().apply_plan(request).await;
-        operations::report_started(connection, &connection.client().tell(request, call).await?, self.wait).await
+        operations::report_started(connection, &connection.client().ask(request, call).await?, self.wait).await
     }
 }
 
 fn text(plan: &admin::Plan) -> String {
-    let admin::Plan { version, moves, leads, stuck, nodes, duration_seconds } = plan;
+    let admin::Plan { version, moves, leads, stuck, nodes, duration_seconds, split } = plan;
     let change = |[before, after]: [String; 2]| if before == after { before } else { format!("{before} → {after}") };
     let node = |node: &admin::NodePlan| {
         let [replicas, leads, size, disk, load] = baton_wire::plan::figures(node).map(change);
@@ -78,11 +78,14 @@ fn text(plan: &admin::Plan) -> String {
         let row = |lead: &admin::Lead| [lead.shard.to_string(), lead.node.to_string(), lead.reason.clone()];
         parts.push(table(["SHARD", "NEW LEADER", "REASON"], leads.iter().map(row)));
     }
+    if let Some(admin::PlannedSplit { shard, bytes, reason }) = split {
+        parts.push(format!("shard {shard} ({} MiB) is split, because {reason}", mib(*bytes)));
+    }
     if !stuck.is_empty() {
         let replicas = counted(stuck.len(), "replica");
         parts.push(format!("{replicas} must move, but no other node is eligible: add a node"));
     }
-    parts.push(if moves.is_empty() && leads.is_empty() {
+    parts.push(if moves.is_empty() && leads.is_empty() && split.is_none() {
         "nothing to do".to_owned()
     } else {
         let mib = mib(moves.iter().map(|change| change.bytes).sum());
@@ -132,6 +135,7 @@ mod tests {
             ],
             leads: Vec::new(),
             stuck: Vec::new(),
+            split: None,
             nodes: vec![node(1, 4, 3), node(4, 0, 2)],
         };
         let text = text(&plan);

@@ -1,16 +1,19 @@
 //! `baton cluster rebuild`
 
+use std::num::ParseIntError;
+
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 
 use crate::verbs::by::by;
 use crate::{CliError, ClusterConnection, CommandOutput};
 
-/// Rebuild a shard from its surviving replica.
+/// Rebuild a Raft group from a surviving replica.
 #[derive(Debug, clap::Args)]
 pub struct ClusterRebuildArgs {
-    /// ID of the shard
-    shard: u32,
+    /// ID of the shard, or `system` for the system group and the suppression list
+    #[arg(value_name = "SHARD", value_parser = parse_target)]
+    target: RebuildTarget,
     /// Confirmation that the command prints without this option
     #[arg(long, value_name = "TEXT")]
     confirm: Option<String>,
@@ -19,10 +22,24 @@ pub struct ClusterRebuildArgs {
     by: String,
 }
 
+#[derive(Debug, Clone, Copy)]
+enum RebuildTarget {
+    System,
+    Shard(u32),
+}
+
+fn parse_target(text: &str) -> Result<RebuildTarget, ParseIntError> {
+    if text == "system" { Ok(RebuildTarget::System) } else { text.parse().map(RebuildTarget::Shard) }
+}
+
 impl ClusterRebuildArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { shard, confirm, by } = self;
-        let request = admin::RebuildShardRequest { shard, confirmation: confirm.unwrap_or_default(), by };
+        let Self { target, confirm, by } = self;
+        let confirmation = confirm.unwrap_or_default();
+        let RebuildTarget::Shard(shard) = target else {
+            return rebuild_system(connection, admin::RebuildSystemRequest { confirmation, by }).await;
+        };
+        let request = admin::RebuildShardRequest { shard, confirmation, by };
         let call = async |node: baton_client::Node, request| node.cluster().rebuild_shard(request).await;
         let rebuild = connection.client().ask(request, call).await?;
         let next = if rebuild.started {
@@ -41,4 +58,26 @@ impl ClusterRebuildArgs {
         };
         Ok(CommandOutput::new(json::from_pb(&rebuild), format!("{}\n{next}", rebuild.warning)))
     }
+}
+
+async fn rebuild_system(
+    connection: &ClusterConnection,
+    request: admin::RebuildSystemRequest,
+) -> Result<CommandOutput, CliError> {
+    let call = async |node: baton_client::Node, request| node.cluster().rebuild_system(request).await;
+    let rebuild = connection.client().ask_for_long(request, call).await?;
+    let next = if rebuild.started {
+        "The cluster is rebuilt. It sends no messages until you have repeated what is missing, and run \
+         `baton cluster release --yes`. `baton cluster health` names the shards that need a rebuild too."
+            .to_owned()
+    } else {
+        let lost: Vec<_> = rebuild.lost_nodes.iter().map(|node| format!("node {node}")).collect();
+        format!(
+            "Nothing was changed. First make sure that no process runs as {}: the rebuild removes them for good.\n\
+             To rebuild: baton cluster rebuild system --confirm {}",
+            lost.join(" or "),
+            rebuild.confirmation
+        )
+    };
+    Ok(CommandOutput::new(json::from_pb(&rebuild), format!("{}\n{next}", rebuild.warning)))
 }

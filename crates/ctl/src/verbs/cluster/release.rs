@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Finish the catch-up of a restored cluster or a rebuilt shard, or stop waiting for an unreachable archive.
 #[derive(Debug, clap::Args)]
 pub struct ClusterReleaseArgs {
-    /// ID of the rebuilt shard; omit it after a restore
+    /// ID of the rebuilt shard; omit it after a restore, or a rebuild of the system group
     shard: Option<u32>,
     /// Time of the failure (RFC 3339); messages that were due earlier are not sent, and become `unknown`
     #[arg(long, visible_alias = "drop-before", value_name = "TIME")]
@@ -36,7 +36,7 @@ pub struct ClusterReleaseArgs {
     /// several journeys.
     #[arg(long = "continue", value_name = "JOURNEY", conflicts_with = "shard")]
     continued: Vec<String>,
-    /// Release the restored cluster, instead of only showing what that would send
+    /// Release the cluster, instead of only showing what that would send
     #[arg(long)]
     yes: bool,
     /// Release it even if the old cluster is still archiving, or its archive has grown or cannot be reached
@@ -72,6 +72,9 @@ impl ClusterReleaseArgs {
         process_env: &ProcessEnv,
     ) -> Result<CommandOutput, CliError> {
         let cluster = fetch_cluster(connection).await?;
+        if let Some(finding) = baton_wire::catch_up::of_system_rebuild(&cluster).filter(|_| self.failed_at.is_none()) {
+            return self.release_system_rebuild(connection, &finding.text).await;
+        }
         let Some(catch_up) = cluster.catch_up else { return self.stop_waiting_for_archive(connection, &cluster).await };
         let [restored_at, began_at] = [catch_up.backup_time, catch_up.start_time]
             .map(|time| time.and_then(|time| instant::from_pb(time).ok()).unwrap_or_default());
@@ -131,6 +134,20 @@ impl ClusterReleaseArgs {
             lines.push(format!("Nothing was changed. To release: {command}"));
         }
         Ok(CommandOutput::new(value, lines.join("\n")))
+    }
+
+    async fn release_system_rebuild(
+        self,
+        connection: &ClusterConnection,
+        finding: &str,
+    ) -> Result<CommandOutput, CliError> {
+        let text = if self.yes {
+            release(connection, admin::ReleaseRestoreRequest { by: self.by, ..Default::default() }).await?;
+            "the rebuild no longer holds messages".to_owned()
+        } else {
+            format!("{finding}\nNothing was changed.")
+        };
+        Ok(CommandOutput::new(json!({"released": self.yes}), text))
     }
 
     async fn stop_waiting_for_archive(

@@ -19,6 +19,9 @@ pub struct ClusterMoveArgs {
     /// Node to move the replica to
     #[arg(long, value_name = "NODE")]
     to: u64,
+    /// Move it even if the shard then has two replicas in one failure zone
+    #[arg(long)]
+    force: bool,
     /// Name to record in the audit log
     #[arg(long, value_name = "NAME", env = "USER", default_value = "", hide_default_value = true, value_parser = by)]
     by: String,
@@ -28,10 +31,10 @@ pub struct ClusterMoveArgs {
 
 impl ClusterMoveArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let Self { shard, from, to, by, wait } = self;
-        let request = admin::MoveReplicaRequest { shard, from, to, by };
+        let Self { shard, from, to, force, by, wait } = self;
+        let request = admin::MoveReplicaRequest { shard, from, to, by, force };
         let call = async |node: baton_client::Node, request| node.cluster().move_replica(request).await;
-        let operation = connection.client().tell(request, call).await?;
+        let operation = connection.client().ask(request, call).await?;
         operations::report_started(connection, &admin::Operations { operations: vec![operation] }, wait).await
     }
 }

@@ -26,20 +26,25 @@ fn text(cluster: &admin::Cluster) -> String {
         "{}\n\n{}\n\n{}",
         lines.join("\n"),
         table(
-            ["NODE", "ADDRESS", "ZONE", "VERSION", "UPTIME", "FREE DISK", "LAG", "STATE"],
+            ["NODE", "ADDRESS", "ZONE", "VERSION", "UPTIME", "FREE DISK", "LAG", "VOTER", "STATE"],
             cluster.nodes.iter().map(node)
         ),
         shards(&cluster.shards),
     )
 }
 
-fn node(node: &admin::Node) -> [String; 8] {
+fn node(node: &admin::Node) -> [String; 9] {
     let state = if node.ready { "ready".to_owned() } else { node.obstacles.join("; ") };
     let state = match node.away_since_time {
         Some(since) => format!("down since {}: {state}", format_time(Some(since))),
         None => state,
     };
     let state = if node.duty.is_empty() { state } else { format!("{state}; {}", node.duty) };
+    let state = match node.removal_time {
+        Some(time) => format!("{state}; lost, and removed from {} once it has no replicas", format_time(Some(time))),
+        None => state,
+    };
+    let voter = if node.voter { "yes" } else { "no" }.to_owned();
     // An unreachable node reports neither version nor uptime.
     let is_reported = !node.version.is_empty();
     let uptime = if is_reported { format_duration(node.uptime_seconds) } else { String::new() };
@@ -48,7 +53,7 @@ fn node(node: &admin::Node) -> [String; 8] {
         size => format!("{} of {}", HumanBytes(node.disk_free_bytes), HumanBytes(size)),
     };
     let [zone, version, uptime, disk] = [node.zone.clone(), node.version.clone(), uptime, disk].map(or_dash);
-    [node.id.to_string(), node.address.clone(), zone, version, uptime, disk, node.lag_entries.to_string(), state]
+    [node.id.to_string(), node.address.clone(), zone, version, uptime, disk, node.lag_entries.to_string(), voter, state]
 }
 
 fn shards(shards: &[admin::Shard]) -> String {
@@ -88,6 +93,7 @@ mod tests {
             zone: zone.to_owned(),
             duty: if id == 1 { "maintenance by ada: new disk".to_owned() } else { String::new() },
             capacity: 1,
+            voter: id == 1,
             ..Default::default()
         };
         let first = admin::Node {
@@ -129,6 +135,8 @@ mod tests {
             lineage: String::new(),
             successor: String::new(),
             awaits_archive: false,
+            majority_lost: false,
+            system_rebuild: None,
             scrub: None,
             closed: false,
             id: "ba70".repeat(8),
@@ -149,9 +157,9 @@ mod tests {
             text(&cluster()).lines().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
         let check = |line: usize, expected: &str| assert_eq!(words[line].join(" "), expected);
         check(0, "cluster ba70ba70ba70ba70ba70ba70ba70ba70, controller node 1, documents version 3, data format 2");
-        check(2, "NODE ADDRESS ZONE VERSION UPTIME FREE DISK LAG STATE");
-        check(3, "1 node-1:7400 a 0.1.0 3d 4h 23.00 GiB of 100.00 GiB 0 ready; maintenance by ada: new disk");
-        check(4, "2 node-2:7400 - - - - 1234 down since 1970-01-01T00:01:00Z: unreachable from node 1: refused");
+        check(2, "NODE ADDRESS ZONE VERSION UPTIME FREE DISK LAG VOTER STATE");
+        check(3, "1 node-1:7400 a 0.1.0 3d 4h 23.00 GiB of 100.00 GiB 0 yes ready; maintenance by ada: new disk");
+        check(4, "2 node-2:7400 - - - - 1234 no down since 1970-01-01T00:01:00Z: unreachable from node 1: refused");
         check(6, "SHARD LEADER REPLICAS EPOCH/BATCH DOCUMENTS LAG IN-MEMORY OUTBOX");
         check(7, "0 1 1 2 5/70 3 1 20 4");
         check(8, "1 none 1 2 5/70 3 1 20 4");

@@ -4,7 +4,6 @@ use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{health, json};
-use jiff::Timestamp;
 
 use crate::display::format_time;
 use crate::{CliError, ClusterConnection, CommandOutput, table};
@@ -36,14 +35,10 @@ pub(super) async fn show(connection: &ClusterConnection, source: String) -> Resu
     Ok(CommandOutput::new(json::from_pb(&source), text(&source) + &unreachable_nodes_note(&listed)))
 }
 
-/// Lists the problems of sources, for `baton cluster health`. Returns none if the API key may not read them, or the
-/// release has no sources.
-pub(in crate::verbs) async fn findings(connection: &ClusterConnection, now: Timestamp) -> Vec<String> {
-    let found = health::of_sources(&fetch_sources(connection, String::new()).await.unwrap_or_default(), now);
-    found.into_iter().map(|finding| finding.text).collect()
-}
-
-async fn fetch_sources(connection: &ClusterConnection, source: String) -> Result<pb::ListSourcesResponse, CliError> {
+pub(in crate::verbs) async fn fetch_sources(
+    connection: &ClusterConnection,
+    source: String,
+) -> Result<pb::ListSourcesResponse, CliError> {
     let call = async |node: baton_client::Node, request| node.sources().list(request).await;
     Ok(connection.client().ask(pb::ListSourcesRequest { workspace: 0, source }, call).await?)
 }

@@ -63,6 +63,7 @@ fn membership(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
             api.incarnations.clone().run(api.system.clone(), api.peers.clone())
         }),
         Job::continuous("archive-check", api, |api| api.system.clone().follow_archive_checks(api.peers.clone())),
+        Job::continuous("removal-check", api, |api| api.system.clone().ask_seeds(api.config.cluster.seeds.clone())),
         Job::continuous("peer-address", api, |api| {
             api.system.clone().announce_address(api.routing.local_node().peer_address)
         }),
@@ -140,8 +141,10 @@ fn delivery(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("old-push-tokens", api, |api| {
             api.list.clone().release_old_tokens(move || api.shards.led_replicas())
         }),
-        Job::continuous("provider-health", api, |api| {
-            api.providers.clone().run_reporter(api.list.clone(), move || !api.shards.led_replicas().is_empty())
+        Job::continuous("provider-health", api, |api| async move {
+            let leads_shards = || !api.shards.led_replicas().is_empty();
+            let report_runs = |runs| api.readiness.set_provider_runs(runs);
+            api.providers.clone().run_reporter(api.list.clone(), leads_shards, report_runs).await;
         }),
         Job::continuous("provider-rates", api, |api| {
             baton_jobs::rates::share(api.providers.clone(), api.customers.clone())
@@ -167,6 +170,7 @@ fn controller(api: &Arc<NodeApi>) -> Vec<Job> {
         Job::continuous("system-members", &api.system, SystemGroup::reconcile),
         Job::continuous("replica-moves", &moves, PlacementController::run),
         Job::continuous("shard-splits", &moves, PlacementController::run_splits),
+        Job::continuous("node-lifecycle", &moves, PlacementController::run_lifecycle),
         Job::continuous("balancer", &api.system, balance),
         Job::continuous("audit-retention", &api.system, SystemGroup::expire_audit_entries),
         Job::continuous("node-settings", api, |api| node_config::run(api.system.clone(), api.configured.clone())),

@@ -81,9 +81,7 @@ fn outdated_format(unreachable: &BTreeSet<NodeId>) -> ReadinessBlocker {
 fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<ReadinessBlocker> {
     let node = system.node();
     let led = system.local().groups.all().into_iter().filter(GroupHandle::has_quorum);
-    let is_behind = |group: &RaftGroup| {
-        observed.voters.get(group).is_some_and(|voters| voters.contains(&node)) && observed.is_behind(node, *group)
-    };
+    let is_behind = |group: &RaftGroup| observed.votes_in(*group, node) && observed.is_behind(node, *group);
     let behind = led.map(|group| RaftGroup::from_number(group.id().0)).filter(is_behind);
     let behind: Vec<_> = behind.map(|group| group.to_string()).collect();
     let detail = format!("still catching up on {}", behind.join(", "));
@@ -114,8 +112,7 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<ReadinessBlock
         Some(_) => ", after `baton cluster resume-balancer`".to_owned(),
         None if is_moving => String::new(),
         None => format!(
-            ", but no move has started. If this persists, run `baton cluster decommission {old} --wait` and \
-             `baton cluster remove {old}`"
+            ", but no move has started. If this persists, run `baton cluster decommission {old} --dry-run` to see why"
         ),
     };
     let detail = format!("this node is replacing node {old}: {} still to be copied{advice}", counted(left, "replica"));

@@ -72,6 +72,7 @@ impl NodeReadiness {
         evidence.exclusions = self.exclusions();
         evidence.round_trip_max = system.group().round_trip_max();
         evidence.own.failure.clone_from(&self.failure.borrow());
+        evidence.own.providers.clone_from(&self.provider_runs.borrow());
         evidence.own.sync = self.syncs.longest();
         evidence.own.is_confirmed = list.is_confirmed();
         evidence
@@ -84,6 +85,7 @@ impl NodeReadiness {
             (Exclusion::DiskFull, self.disk_is_low()),
             (Exclusion::Certificate, self.certificate_fault.borrow().is_some()),
             (Exclusion::Clock, started.is_some_and(|node| node.clocks.borrow().verdict != ClockVerdict::Agrees)),
+            (Exclusion::Removed, started.is_some_and(|node| node.system.is_removed())),
             (Exclusion::Restricted, started.is_some_and(|node| !node.system.topology().may_lead(node.system.node()))),
         ];
         checks.into_iter().filter_map(|(exclusion, applies)| applies.then_some(exclusion)).collect()
@@ -114,6 +116,11 @@ fn describe(impairment: &Impairment, system: &SystemGroup) -> ReadinessBlocker {
                 None => format!("the link to node {node} is broken"),
             };
             ("network", links.iter().map(link).collect::<Vec<_>>().join(", "))
+        }
+        Impairment::Providers(providers) => {
+            let providers = Vec::from_iter(providers.iter().map(String::as_str)).join(", ");
+            let advice = "check its egress rules, DNS and `delivery` section";
+            ("provider", format!("this node fails to use provider {providers}, although another node can: {advice}"))
         }
         Impairment::Unconfirmed => {
             ("unconfirmed", "this node cannot confirm its suppression list, although others can".to_owned())
