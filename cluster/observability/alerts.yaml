@@ -45,8 +45,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The cluster has lost its quorum: documents cannot be published and replicas cannot be moved"
-          read: "docs/operations/restore.md#two-of-three-nodes-are-gone"
+          summary: "The cluster has lost its quorum: messages wait, documents cannot be published and replicas cannot be moved"
+          read: "docs/operations/cluster.md#voters"
       - alert: BatonNodeUnreachable
         expr: min by (job, cluster, peer) (baton_peer_reachable) == 0
         for: 2m
