@@ -141,6 +141,14 @@ impl LocalCluster {
     /// is ready.
     pub fn replace_disk(&mut self, number: usize) -> BoxFuture<'_, Result<(), ClusterStartError>> {
         Box::pin(async move {
+            self.destroy(number).await?;
+            Ok(self.node_mut(number).start()?)
+        })
+    }
+
+    /// Kills a node if it runs, and deletes its data. If it is started again, it joins as a new node.
+    pub fn destroy(&mut self, number: usize) -> BoxFuture<'_, Result<(), ClusterStartError>> {
+        Box::pin(async move {
             let node = self.node_mut(number);
             if node.is_running() {
                 node.kill().await?;
@@ -149,8 +157,7 @@ impl LocalCluster {
             if path.exists() {
                 fs::remove_dir_all(&path).map_err(|source| ClusterStartError::File { path, source })?;
             }
-            self.write_settings(number)?;
-            Ok(self.node_mut(number).start()?)
+            self.write_settings(number)
         })
     }
 

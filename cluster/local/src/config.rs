@@ -93,6 +93,9 @@ impl LocalClusterConfig {
 impl ElectionTimeouts {
     /// For tests that do not measure fail-over: a machine that is busy with other tests causes no elections.
     pub const RELAXED: Self = Self { heartbeat_ms: 250, election_min_ms: 1_000, election_max_ms: 2_000 };
+
+    /// What the deployment guide gives for distant nodes. It also suits many nodes on one machine.
+    pub const DISTANT: Self = Self { heartbeat_ms: 500, election_min_ms: 1_500, election_max_ms: 2_500 };
 }
 
 /// The default start timeout, long enough for a busy machine.

@@ -98,8 +98,7 @@ async fn long_sweep_of_a_campaign_with_grey_faults_under_load() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_with_slow_links_everywhere_keeps_serving() {
     let round_trip = std::env::var("BATON_ROUND_TRIP_MS").map_or(200, |millis| millis.parse().unwrap());
-    let timeouts = ElectionTimeouts { heartbeat_ms: 500, election_min_ms: 1_500, election_max_ms: 2_500 };
-    let mut fixture = ClusterFixture::start_with(|config| config.elections = Some(timeouts)).await;
+    let mut fixture = ClusterFixture::start_with(|config| config.elections = Some(ElectionTimeouts::DISTANT)).await;
     let mut logins = LoginObserver::start(&fixture, 1).await;
     for (.., relay) in fixture.cluster.links().relays() {
         relay.set_both(RelayMode::Delay(Duration::from_millis(round_trip / 2)));
