@@ -2,6 +2,7 @@
 
 mod image;
 mod pods;
+pub(crate) mod scaling;
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -62,6 +63,7 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
     let copies = if run(directory, "helm version --short").await.starts_with("v3") { 2 } else { 1 };
     assert!(customised.matches("TMPDIR").count() == copies && customised.contains("/scratch"), "{customised}");
     upgrades_need_ready_pods(directory).await;
+    scaling::hooks_follow_the_replicas(directory).await;
     assert_eq!(
         node(&release)["spec"]["containers"][0]["lifecycle"]["preStop"]["exec"]["command"],
         json!(["sleep", "15"])
@@ -90,6 +92,9 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
     let spec = |kind, name| &release.object(kind, name)["spec"];
     let mut spread = items(&node(&release)["spec"]["topologySpreadConstraints"]);
     let zones = spread.find(|by| by["topologyKey"] == "topology.kubernetes.io/zone").unwrap();
+    let mut spread = items(&node(&release)["spec"]["topologySpreadConstraints"]);
+    let hosts = spread.find(|by| by["topologyKey"] == "kubernetes.io/hostname").unwrap();
+    assert!(hosts["whenUnsatisfiable"] == "DoNotSchedule" && hosts["maxSkew"] == 1, "{hosts}");
     let peers = &spec("NetworkPolicy", "baton")["ingress"][0];
     assert_eq!(peers["ports"], json!([{"port": 7401}]));
     for selector in [
@@ -98,6 +103,7 @@ pub(crate) async fn it_is_valid() -> Result<String, Skipped> {
         &spec("PodDisruptionBudget", "baton")["selector"]["matchLabels"],
         &peers["from"][0]["podSelector"]["matchLabels"],
         &zones["labelSelector"]["matchLabels"],
+        &hosts["labelSelector"]["matchLabels"],
     ] {
         assert!(selects(selector, node(&release)) && !selects(selector, backup(&release)), "{selector}");
     }
@@ -154,17 +160,28 @@ pub(crate) async fn it_runs_in_the_image() -> Result<String, Skipped> {
     let _pods = [0, 1, 2].map(|ordinal| start(&release, ordinal));
     until_healthy(&release).await;
     keys_work(&release).await;
+    scaling::scale(&mut release, 4, 3).await.unwrap();
     assert!(release.command(backup(&release), 3).status().await.unwrap().success());
     socket(&release).run(&format!("backup verify {}/backups", release.root(3).display())).await;
     assert_eq!(fs::metadata(release.root(0).join("var/lib/baton/node.json")).unwrap().uid(), 10_001);
-    Ok("three pods and a backup job ran as user 10001 on a read-only root".to_owned())
+    Ok("three pods and both jobs ran as user 10001 on a read-only root".to_owned())
 }
 
-/// Renders a copy of the chart that looks up Kubernetes objects in the value `global`.
+/// Renders an upgrade with a copy of the chart that looks up Kubernetes objects by their names in `existing`.
+async fn try_upgrade(directory: &Path, existing: &Value, values: &str) -> Result<Vec<Value>, String> {
+    fs::write(directory.join("objects.json"), json!({"global": existing}).to_string()).unwrap();
+    let commands = format!(
+        r#"rm -rf copy; cp -r "$SOURCES/cluster/helm/baton" copy
+        sed -i -E 's/lookup .*Release.Namespace (\S+|\([^)]*\))( \||$| \}})/default (dict) (get $.Values.global \1)\2/' \
+            copy/templates/upgradecheck.yaml copy/templates/_definitions.tpl
+        helm template baton copy --is-upgrade --namespace {NAMESPACE} -f values.yaml -f objects.json {EVERYTHING} \
+            --set {values} > upgrade.yaml"#
+    );
+    try_run(directory, &commands).await?;
+    Ok(parse(&fs::read_to_string(directory.join("upgrade.yaml")).unwrap()))
+}
+
 async fn upgrades_need_ready_pods(directory: &Path) {
-    let copy = r#"cp -r "$SOURCES/cluster/helm/baton" copy
-        sed -i -E 's/lookup .*Release.Namespace/get $.Values.global/' copy/templates/upgradecheck.yaml"#;
-    run(directory, copy).await;
     let pod = |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
     let mut terminating = pod("True");
     terminating["metadata"] = json!({"deletionTimestamp": "2026-01-01T00:00:00Z"});
@@ -177,12 +194,9 @@ async fn upgrades_need_ready_pods(directory: &Path) {
         (pod("False"), "replicas=4,repairRevision=1", true),
         (pod("False"), "replicas=4,repairRevision=2", false),
     ] {
-        let objects = json!({"global": {"baton": {"spec": {"replicas": 4}},
-            "baton-0": pod("True"), "baton-1": pod("True"), "baton-2": pod("True"), "baton-3": last}});
-        fs::write(directory.join("objects.json"), objects.to_string()).unwrap();
-        let upgrade =
-            format!("helm template baton copy --is-upgrade -f objects.json --set tls.existingSecret=tls,{values}");
-        match try_run(directory, &upgrade).await {
+        let existing = json!({"baton": {"spec": {"replicas": 4}},
+            "baton-0": pod("True"), "baton-1": pod("True"), "baton-2": pod("True"), "baton-3": last});
+        match try_upgrade(directory, &existing, values).await {
             Ok(_) => assert!(is_allowed, "{values}: {last}"),
             Err(error) => assert!(!is_allowed && error.contains("pod baton-3 is not ready"), "{values}: {error}"),
         }
@@ -225,11 +239,15 @@ async fn render(directory: &Path) -> Result<HelmRelease, Skipped> {
     let (_, values) = page::blocks(&manual).into_iter().find(|(language, _)| *language == "yaml").unwrap();
     fs::write(directory.join("values.yaml"), values).unwrap();
     let rendered = run(directory, &format!("helm template baton {CHART} {EVERYTHING} --namespace {NAMESPACE}")).await;
-    let mut objects: Vec<Value> = rendered.split("\n---\n").map(|one| serde_saphyr::from_str(one).unwrap()).collect();
+    let mut objects = parse(&rendered);
     let [password, new, old] = ["password", NEW, OLD].map(|secret| BASE64_STANDARD.encode(secret));
     objects.push(json!({"kind": "Secret", "metadata": {"name": "providers"}, "data": {"relay-password": password}}));
     objects.push(json!({"kind": "Secret", "metadata": {"name": "rotating"}, "data": {"key": new, "previous": old}}));
     Ok(HelmRelease { directory: directory.to_owned(), objects, image: None })
+}
+
+fn parse(rendered: &str) -> Vec<Value> {
+    rendered.split("\n---\n").map(|one| serde_saphyr::from_str(one).unwrap()).collect()
 }
 
 fn node(release: &HelmRelease) -> &Value {

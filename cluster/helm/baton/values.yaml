@@ -7,11 +7,13 @@ image:
   tag: ""
   pullSecrets: []
 
-# The number of nodes. Decommission nodes before you lower it.
+# The number of nodes. If you lower it, `helm upgrade` decommissions the last pods and then deletes their claims.
 replicas: 3
+# The entry of `keys` with which it does so. The key needs the role `operator` or `admin`.
+decommissionKey: admin
 
-# An upgrade is refused while a pod is not ready. For a repair, set this to the revision that the error names. It
-# applies only to that revision, so later upgrades are checked again.
+# An upgrade is refused while a pod is not ready, or if a new pod would get an old claim. For a repair, set this to the
+# revision that the error names. It applies only to that revision, so later upgrades are checked again.
 repairRevision: 0
 
 # The nodes' configuration in TOML, such as providers and channels. The chart sets the listeners, TLS, storage.dir,
@@ -60,11 +62,13 @@ resources:
   requests: { cpu: "1", memory: 4Gi }
   limits: { memory: 4Gi }
 
-# What the scheduler does if it cannot spread the pods evenly: ScheduleAnyway or DoNotSchedule.
+# What the scheduler does if it cannot spread the pods evenly: ScheduleAnyway or DoNotSchedule. All hosts that match
+# `nodeSelector` and `affinity` count, even tainted ones.
 spread:
   zones: ScheduleAnyway
-  hosts: ScheduleAnyway
-# What the replicas of a shard are spread over (node.zone): `zone`, or `host` if your hosts have no zone label.
+  hosts: DoNotSchedule
+# What the replicas of a shard are spread over (node.zone): `zone`, or `host` if your hosts are all in one zone or have
+# no zone label.
 failureZone: zone
 nodeSelector: {}
 tolerations: []

@@ -52,7 +52,8 @@ impl ContainerImage {
 
     /// Returns the command that runs the entry point as the image's user, without privileges and with a read-only root.
     /// `pod` has the file `hosts`, and a directory for each mount path, which comes with whether it is read-only.
-    pub(super) fn command(&self, pod: &Path, mounts: &[(&str, bool)]) -> Command {
+    /// An `entry_point` that is not empty replaces the image's.
+    pub(super) fn command(&self, pod: &Path, mounts: &[(&str, bool)], entry_point: &[&str]) -> Command {
         let mut command = Command::new("bwrap");
         command.args(["--die-with-parent", "--unshare-pid", "--ro-bind"]).arg(&self.root).arg("/");
         command.args(["--dev", "/dev", "--proc", "/proc", "--chdir", &self.directory]);
@@ -71,7 +72,10 @@ impl ContainerImage {
         }
         let user = self.user.to_string();
         command.args(["setpriv", "--reuid", &user, "--regid", &user, "--clear-groups", "--no-new-privs"]);
-        command.args(&self.entry_point);
+        if entry_point.is_empty() {
+            command.args(&self.entry_point);
+        }
+        command.args(entry_point);
         command
     }
 }

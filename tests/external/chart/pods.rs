@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::Ipv4Addr;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -81,9 +82,10 @@ impl HelmRelease {
             Some(path) if self.image.is_none() => root.join(path).display().to_string(),
             _ => value.replace("0.0.0.0", &address(ordinal).to_string()),
         };
+        let entry_point: Vec<_> = items(&container["command"]).map(text).collect();
         let mut command = if let Some(image) = &self.image {
             let mounts = items(&container["volumeMounts"]).map(|it| (text(&it["mountPath"]), it["readOnly"] == true));
-            image.command(&root, &mounts.collect::<Vec<_>>())
+            image.command(&root, &mounts.collect::<Vec<_>>(), &entry_point)
         } else {
             let mut command = Command::new("unshare");
             command.args([
@@ -93,13 +95,27 @@ impl HelmRelease {
                 "-ec",
                 r#"mount --bind hosts /etc/hosts; exec "$0" "$@""#,
             ]);
-            command.arg(baton());
+            if entry_point.is_empty() {
+                command.arg(baton());
+            }
+            command.args(&entry_point);
             command
         };
         command.args(items(&container["args"]).map(|argument| local(text(argument))));
-        command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/bin").current_dir(&root).kill_on_drop(true);
+        let path = format!("{}:/usr/local/bin:/usr/bin:/bin", self.programs().display());
+        command.env_clear().env("PATH", path).current_dir(&root).kill_on_drop(true);
         command.envs(self.environment(container, ordinal).into_iter().map(|(name, value)| (name, local(&value))));
         command
+    }
+
+    /// Returns a directory in which scripts find the binary under test as `baton`.
+    fn programs(&self) -> PathBuf {
+        let directory = self.directory.join("bin");
+        if !directory.exists() {
+            fs::create_dir(&directory).unwrap();
+            symlink(fs::canonicalize(baton()).unwrap(), directory.join("baton")).unwrap();
+        }
+        directory
     }
 
     fn environment<'c>(&self, container: &'c Value, ordinal: u8) -> Vec<(&'c str, String)> {
@@ -107,10 +123,14 @@ impl HelmRelease {
         for variable in items(&container["env"]) {
             let field = &variable["valueFrom"]["fieldRef"];
             let secret = &variable["valueFrom"]["secretKeyRef"];
+            let entry = &variable["valueFrom"]["configMapKeyRef"];
             let expand = |value: String, (name, known): &(&str, String)| value.replace(&format!("$({name})"), known);
             let value = match field["fieldPath"].as_str() {
                 Some("metadata.name") => Some(format!("baton-{ordinal}")),
                 Some(_) => Some(format!("zone-{ordinal}")),
+                None if !entry.is_null() => {
+                    Some(text(&self.object("ConfigMap", text(&entry["name"]))["data"][text(&entry["key"])]).to_owned())
+                }
                 None if secret.is_null() => Some(all.iter().fold(text(&variable["value"]).to_owned(), expand)),
                 None => self.secret(text(&secret["name"])).remove(text(&secret["key"])),
             };
@@ -123,7 +143,8 @@ impl HelmRelease {
     fn hosts(&self) -> String {
         let headless = text(&self.object("StatefulSet", "baton")["spec"]["serviceName"]);
         assert_eq!(self.object("Service", headless)["spec"]["publishNotReadyAddresses"], true);
-        let pods = [0, 1, 2].map(|n| format!("{} baton-{n}.{headless}.{NAMESPACE}.svc.cluster.local\n", address(n)));
+        let pods =
+            [0, 1, 2, 3, 4].map(|n| format!("{} baton-{n}.{headless}.{NAMESPACE}.svc.cluster.local\n", address(n)));
         format!("{}{} baton.{NAMESPACE}.svc\n", pods.concat(), address(0))
     }
 }

@@ -3,7 +3,7 @@ app.kubernetes.io/name: baton
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* The labels of the node pods. Backup pods must not match them. */}}
+{{/* The labels of the node pods. The pods of jobs must not match them. */}}
 {{- define "baton.nodeLabels" -}}
 {{ include "baton.labels" . }}
 app.kubernetes.io/component: node
@@ -24,6 +24,16 @@ app.kubernetes.io/component: node
 
 {{- define "baton.tlsSecret" -}}
 {{ .Values.tls.existingSecret | default (print .Release.Name "-tls") }}
+{{- end }}
+
+{{/*
+The number of nodes before this upgrade, or 0 if Helm cannot look it up. The seeds still count the nodes whose pods
+`kubectl scale` has stopped.
+*/}}
+{{- define "baton.previousReplicas" -}}
+{{- $pods := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 }}
+{{- $seeds := lookup "v1" "ConfigMap" .Release.Namespace (print .Release.Name "-seeds") | dig "data" "seeds" "" }}
+{{- max $pods (splitList "," $seeds | compact | len) }}
 {{- end }}
 
 {{/* All API keys as JSON, including those that the chart needs itself. `secret` is the name of each key's Secret. */}}
@@ -68,13 +78,9 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
-{{/* The environment variables of a node, which the value `env` can override. */}}
+{{/* The environment variables of a node, which the value `env` can override. They must not depend on `replicas`. */}}
 {{- define "baton.nodeEnv" -}}
-{{- $domain := include "baton.nodesDomain" . }}
-{{- $seeds := list }}
-{{- range until (int .Values.replicas) }}
-{{- $seeds = append $seeds (printf "%s-%d.%s:7401" $.Release.Name . $domain) }}
-{{- end -}}
+{{- $domain := include "baton.nodesDomain" . -}}
 env:
 - name: BATON__NODE__ZONE
   {{- /* From 1.35 on, Kubernetes copies the zone label of a host to its pods. */}}
@@ -93,7 +99,8 @@ env:
 - { name: BATON__NODE__ADVERTISE_GRPC, value: "$(POD_NAME).{{ $domain }}:7400" }
 - { name: BATON__NODE__ADVERTISE_PEER, value: "$(POD_NAME).{{ $domain }}:7401" }
 - { name: BATON__CLUSTER__BOOTSTRAP, value: "true" }
-- { name: BATON__CLUSTER__SEEDS, value: {{ join "," $seeds | quote }} }
+- name: BATON__CLUSTER__SEEDS
+  valueFrom: { configMapKeyRef: { name: {{ .Release.Name }}-seeds, key: seeds } }
 - name: BATON__CLUSTER__JOIN_TOKEN
   valueFrom:
     secretKeyRef:

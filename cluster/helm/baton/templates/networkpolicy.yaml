@@ -13,7 +13,7 @@ spec:
       from:
         - podSelector:
             matchLabels: {{- include "baton.nodeLabels" . | nindent 14 }}
-    # For the backup job.
+    # For the jobs that take backups and decommission nodes.
     - ports: [{ port: 7400 }]
       from:
         - podSelector:

@@ -26,6 +26,7 @@ spec:
   # The first pod initialises the cluster only when all others are running.
   podManagementPolicy: Parallel
   minReadySeconds: 10
+  {{- /* With `whenScaled: Delete`, `kubectl scale --replicas 0` would delete all data. See scalein.yaml instead. */}}
   selector:
     matchLabels: {{- include "baton.nodeLabels" . | nindent 6 }}
   template:
@@ -44,6 +45,7 @@ spec:
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
       {{- end }}
+      {{- /* With `nodeTaintsPolicy: Honor`, draining one of three hosts would leave two pods on another. */}}
       topologySpreadConstraints:
         {{- range $key, $policy := dict "topology.kubernetes.io/zone" .Values.spread.zones "kubernetes.io/hostname" .Values.spread.hosts }}
         - topologyKey: {{ $key }}

@@ -15,4 +15,11 @@ pods and the disruption budget, so it would stop a second one. Pods that the upg
 {{- fail (printf "pod %s is not ready, and an upgrade could stop a second pod: wait until it is ready, or add `--set repairRevision=%d` if this upgrade repairs it" $name $.Release.Revision) }}
 {{- end }}
 {{- end }}
+{{- /* A removed node serves nothing, so a new pod must not start from its volume. The first three never leave. */}}
+{{- range untilStep (max 3 (include "baton.previousReplicas" .) | int) (int .Values.replicas) 1 }}
+{{- $claim := printf "data-%s-%d" $.Release.Name . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
+{{- fail (printf "the claim %s is left from an earlier pod: delete it if its node was removed, or add `--set repairRevision=%d` if that node is still a member" $claim $.Release.Revision) }}
+{{- end }}
+{{- end }}
 {{- end }}
