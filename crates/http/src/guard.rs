@@ -110,7 +110,6 @@ pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
         | AccessError::ConsumerKey(..)
         | AccessError::SecretInPage(_) => StatusCode::FORBIDDEN,
         AccessError::Rate { .. } | AccessError::Memory => StatusCode::TOO_MANY_REQUESTS,
-        AccessError::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
         AccessError::Slow => StatusCode::REQUEST_TIMEOUT,
         AccessError::StaleKeyring
         | AccessError::AwaitingRestore

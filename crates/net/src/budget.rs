@@ -32,7 +32,7 @@ pub struct Reservation {
 
 impl RequestBudget {
     /// The size of the largest small request: an event of the greatest size, with the cost of its call.
-    pub const SMALL_REQUEST_BYTES_MAX: usize = 64 << 10;
+    const SMALL_REQUEST_BYTES_MAX: usize = 64 << 10;
 
     /// Returns an empty reservation.
     pub fn reserve(&self) -> Reservation {

@@ -248,7 +248,6 @@ fn classify_access(refusal: &AccessError) -> (Code, &'static str, Detail) {
         }
         AccessError::Removed => (Code::Unavailable, NODE_REMOVED, retry(RETRY_AFTER)),
         AccessError::Memory => (Code::ResourceExhausted, "OVERLOADED", retry(RETRY_AFTER)),
-        AccessError::TooLarge => (Code::OutOfRange, "REQUEST_TOO_LARGE", Detail::None),
         AccessError::Slow => (Code::DeadlineExceeded, "REQUEST_TOO_SLOW", retry(RETRY_AFTER)),
     }
 }

@@ -160,9 +160,6 @@ pub enum AccessError {
     /// The requests in flight have taken the port's memory budget.
     #[error("this node has too many requests in flight: try again later, or try another node")]
     Memory,
-    /// A request that needs no API key is larger than any such method needs.
-    #[error("the request is too large for this method")]
-    TooLarge,
     /// The request did not arrive in time.
     #[error("the request did not arrive within limits.request_seconds")]
     Slow,
@@ -276,7 +273,6 @@ impl AccessError {
             Self::Connections => "connections",
             Self::Streams => "streams",
             Self::Memory => "memory",
-            Self::TooLarge => "too_large",
             Self::Slow => "slow",
         }
     }

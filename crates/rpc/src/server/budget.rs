@@ -1,5 +1,5 @@
-//! Charges each gRPC message to its port's [`RequestBudget`] as soon as its prefix has declared its length, and so before
-//! the message is buffered. A message that does not fit fails its call with a status that asks for a retry.
+//! Charges each gRPC message to its port's [`RequestBudget`] as soon as its prefix has declared its length, and so
+//! before the message is buffered. A message that does not fit fails its call with a status that asks for a retry.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -23,41 +23,38 @@ pub(super) const PREFIX_BYTES: usize = 5;
 /// What a call takes besides its messages: its headers, its task and its HTTP/2 stream.
 const CALL_BYTES: usize = 8 << 10;
 
+/// What each further message of a stream takes besides its own bytes.
+const MESSAGE_BYTES: usize = 64;
+
 /// The memory that one call has taken. It is returned when the call is dropped.
 pub(crate) struct CallMemory {
     budget: RequestBudget,
     gatekeeper: Arc<dyn Gatekeeper>,
-    /// Whether the caller has shown no credential. Such a call must be small, so that it cannot keep out batches.
-    is_open_to_anyone: bool,
     /// One reservation for each message, oldest first.
     messages: Mutex<VecDeque<Reservation>>,
 }
 
 impl CallMemory {
-    pub(super) fn new(budget: &RequestBudget, gatekeeper: Arc<dyn Gatekeeper>, is_open_to_anyone: bool) -> Arc<Self> {
-        Arc::new(Self { budget: budget.clone(), gatekeeper, is_open_to_anyone, messages: Mutex::default() })
-    }
-
-    /// The length of the largest message that the caller may send.
-    pub(super) fn message_bytes_max(&self) -> usize {
-        if self.is_open_to_anyone { RequestBudget::SMALL_REQUEST_BYTES_MAX - CALL_BYTES } else { REQUEST_BYTES_MAX }
+    pub(super) fn new(budget: &RequestBudget, gatekeeper: Arc<dyn Gatekeeper>) -> Arc<Self> {
+        Arc::new(Self { budget: budget.clone(), gatekeeper, messages: Mutex::default() })
     }
 
     /// Takes the memory for the next message. A length above the limit of a request is refused later, for that reason.
     pub(super) fn reserve(&self, length: usize) -> Result<(), Status> {
+        self.messages().push_back(self.budget.reserve());
+        self.grow_to(length)
+    }
+
+    /// Takes more memory for the newest message, whose length was not declared.
+    pub(super) fn grow_to(&self, length: usize) -> Result<(), Status> {
         let mut messages = self.messages();
-        let bytes = length.min(REQUEST_BYTES_MAX) + if messages.is_empty() { CALL_BYTES } else { 0 };
-        let mut reservation = self.budget.reserve();
-        let refusal = if self.is_open_to_anyone && (length > self.message_bytes_max() || !messages.is_empty()) {
-            AccessError::TooLarge
-        } else if reservation.grow_to(bytes) {
-            messages.push_back(reservation);
+        let bytes = length.min(REQUEST_BYTES_MAX) + if messages.len() == 1 { CALL_BYTES } else { MESSAGE_BYTES };
+        if messages.back_mut().is_some_and(|reservation| reservation.grow_to(bytes)) {
             return Ok(());
-        } else {
-            AccessError::Memory
-        };
-        self.gatekeeper.count_refusal(refusal.reason());
-        Err(RpcError::Access(refusal).into())
+        }
+        messages.pop_back();
+        self.gatekeeper.count_refusal(AccessError::Memory.reason());
+        Err(RpcError::Access(AccessError::Memory).into())
     }
 
     /// Returns the memory of a stream's oldest message, which has been handled.

@@ -51,6 +51,8 @@ pub(super) struct GuardedRoutes {
     guard: Arc<AccessGuard>,
     routes: Routes,
     budget: RequestBudget,
+    /// The budget of the methods that anyone can call, so that strangers cannot use up that of the clients.
+    open_budget: RequestBudget,
 }
 
 impl AccessGuard {
@@ -60,7 +62,12 @@ impl AccessGuard {
     }
 
     pub(super) fn wrap(self, routes: Routes) -> GuardedRoutes {
-        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budget: RequestBudget::default() }
+        GuardedRoutes {
+            guard: Arc::new(self),
+            routes: routes.prepare(),
+            budget: RequestBudget::default(),
+            open_budget: RequestBudget::default(),
+        }
     }
 
     /// Serves `routes` behind this guard until the server shuts down.
@@ -96,7 +103,7 @@ impl Service<Request<Body>> for GuardedRoutes {
                     Ok(()) if request.uri().path() == JOIN_PATH => Box::pin(call_join(self.routes.clone(), request)),
                     // Raft and the other calls between nodes limit themselves, and must not wait behind clients.
                     Ok(()) if request.uri().path().starts_with(CLIENT_API_PREFIX) => {
-                        let memory = CallMemory::new(&self.budget, Arc::clone(&admission.gatekeeper), false);
+                        let memory = CallMemory::new(&self.budget, Arc::clone(&admission.gatekeeper));
                         let response = self.routes.call(request.map(|body| memory.charge(body)));
                         Box::pin(response.inspect(move |_| drop(memory)))
                     }
@@ -110,7 +117,7 @@ impl Service<Request<Body>> for GuardedRoutes {
             Ok(json_route) => json_route,
             Err(error) => return Box::pin(ready(Ok(json::refusal_response(error)))),
         };
-        let admitted = admit(options, streams, &self.budget, origin, &request).map(Arc::new);
+        let admitted = admit(options, streams, [&self.budget, &self.open_budget], origin, &request).map(Arc::new);
         if admitted.as_ref().is_ok_and(|call| hides_links(call.incoming.method.requirement)) {
             request.extensions_mut().insert(options.links.clone());
         }
@@ -154,7 +161,7 @@ fn hides_links(requirement: AccessRequirement) -> bool {
 fn admit(
     options: &ServerOptions,
     streams: &Arc<Semaphore>,
-    budget: &RequestBudget,
+    [budget, open_budget]: [&RequestBudget; 2],
     origin: &ConnectionOrigin,
     request: &Request<Body>,
 ) -> Result<AdmittedCall, AccessError> {
@@ -188,8 +195,9 @@ fn admit(
     }
     let stream_permit = (uses_capacity && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
     let stream_permit = stream_permit.transpose().map_err(|_| AccessError::Streams)?;
+    let budget = if method.requirement == AccessRequirement::Nothing { open_budget } else { budget };
     Ok(AdmittedCall {
-        memory: CallMemory::new(budget, Arc::clone(&gatekeeper), method.requirement == AccessRequirement::Nothing),
+        memory: CallMemory::new(budget, Arc::clone(&gatekeeper)),
         gatekeeper,
         incoming,
         principal,

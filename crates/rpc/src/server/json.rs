@@ -10,18 +10,18 @@ use baton_wire::json::{JsonFault, JsonMethod, from_status, openapi};
 use baton_wire::limits::REQUEST_BYTES_MAX;
 use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use tonic::body::Body;
-use tonic::codegen::Bytes;
 use tonic::codegen::http::header::{
     ALLOW, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
     X_CONTENT_TYPE_OPTIONS,
 };
 use tonic::codegen::http::{Method, Request, Response, StatusCode, Version};
+use tonic::codegen::{Bytes, StdError};
 use tonic::service::Routes;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 use super::admitted_call::AdmittedCall;
-use super::budget::PREFIX_BYTES;
+use super::budget::{CallMemory, PREFIX_BYTES};
 use super::guard::call_admitted;
 use crate::status::RpcError;
 
@@ -130,18 +130,16 @@ async fn to_grpc_request(
     if length.is_some_and(|length| length > REQUEST_BYTES_MAX) {
         return Err(refuse(JsonRequestError::TooLarge));
     }
-    // A body without a length is charged as the largest that its caller may send.
-    let length = length.unwrap_or_else(|| admitted.memory.message_bytes_max());
-    let mut body = Limited::new(admitted.watch_request(body), length);
-    if let Err(status) = admitted.memory.reserve(length) {
-        // An HTTP/1 client reads the response only after it has sent its body, and would otherwise see a reset.
-        while let Some(Ok(_)) = body.frame().await {}
-        return Err(Box::new(status_response(&status)));
-    }
-    let body = match body.collect().await {
-        Ok(body) => body.to_bytes(),
+    let mut body = Limited::new(admitted.watch_request(body), REQUEST_BYTES_MAX);
+    let body = match receive(&mut body, length.unwrap_or(0), &admitted.memory).await {
+        Ok(body) => body,
         Err(error) if error.is::<LengthLimitError>() => return Err(refuse(JsonRequestError::TooLarge)),
-        Err(error) => return Err(Box::new(status_response(&Status::from_error(error)))),
+        Err(error) => {
+            let status = Status::from_error(error);
+            // An HTTP/1 client reads the response only after it has sent its body, and would otherwise see a reset.
+            while status.code() == Code::ResourceExhausted && body.frame().await.is_some_and(|frame| frame.is_ok()) {}
+            return Err(Box::new(status_response(&status)));
+        }
     };
     let message = method.request(&body).map_err(|fault| refuse(JsonRequestError::Body(fault)))?;
     let length = u32::try_from(message.len()).map_err(|_| refuse(JsonRequestError::TooLarge))?;
@@ -149,6 +147,18 @@ async fn to_grpc_request(
     head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     head.headers.remove(CONTENT_LENGTH);
     Ok(Request::from_parts(head, Body::new(Full::new(Bytes::from(frame)))))
+}
+
+/// Reads a body within the port's budget. Its declared length is charged before, and anything further as it arrives.
+async fn receive(body: &mut Limited<Body>, declared: usize, memory: &CallMemory) -> Result<Vec<u8>, StdError> {
+    memory.reserve(declared)?;
+    let mut bytes = Vec::with_capacity(declared);
+    while let Some(frame) = body.frame().await {
+        let data = frame?.into_data().unwrap_or_default();
+        memory.grow_to(bytes.len() + data.len())?;
+        bytes.extend_from_slice(&data);
+    }
+    Ok(bytes)
 }
 
 /// Converts a gRPC response to JSON, or returns the error status from its trailers or headers.
