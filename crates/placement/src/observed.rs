@@ -160,7 +160,8 @@ impl ObservedState {
 
     /// Returns whether too few voters are alive to elect a leader. This node's own links may be at fault, so a voter
     /// is alive if any node reaches it. The voter list may be stale during a move, so a group never counts as lost
-    /// while a replica leads or is current.
+    /// while a replica leads, nor a shard while one is current. The other groups have learners, which a leader without
+    /// a quorum keeps current.
     pub fn has_lost_majority(&self, group: RaftGroup) -> bool {
         let reports = || self.statuses.iter().filter(|(node, _)| !self.unreachable.contains(node));
         let is_alive = |voter: &&NodeId| {
@@ -168,7 +169,8 @@ impl ObservedState {
         };
         let mut replicas = reports().filter_map(|(_, status)| status.replicas.get(&group));
         self.voters.get(&group).is_some_and(|voters| !is_majority(voters.iter().filter(is_alive).count(), voters))
-            && !replicas.any(|replica| replica.leads || replica.lag == Some(Duration::ZERO))
+            && !replicas
+                .any(|replica| replica.leads || (group.shard().is_some() && replica.lag == Some(Duration::ZERO)))
     }
 
     /// The latest report about a replica.

@@ -114,8 +114,9 @@ impl SystemGroup {
                 Ok(())
             };
         }
-        if replica.lag().is_some_and(|lag| lag < replica.election_timeout()) {
-            return Err(ClusterError::not_yet(format!("{group} has just had a leader: check the cluster's health")));
+        self.poll_peers().await;
+        if !self.observed(&self.topology()).has_lost_majority(group) {
+            return Err(ClusterError::not_yet(format!("node {} finds a majority of {group}", self.node)));
         }
         let at = self.clock.now();
         let activate = GroupEntry::Activate(Activate { node: self.node, at, above: Epoch(0) });
