@@ -9,6 +9,7 @@ use std::time::Duration;
 use baton_model::ids::NodeId;
 
 use crate::layout::ClusterLayout;
+use crate::plan::REPLICAS;
 
 /// A node that is silent for this long may be failing.
 pub const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -29,11 +30,16 @@ pub fn lost_nodes(
     let silence_of = |node: &NodeId| silence.get(node).copied().unwrap_or_default();
     let responding = layout.eligible_nodes().filter(|node| silence_of(node) < SILENCE_MAX.min(patience));
     let live_zones: BTreeSet<&str> = responding.filter_map(|node| layout.zone(node)).collect();
+    // Where each host is its own zone, a repair costs no more than that of any other node.
+    let is_one_of_many_zones = |zone: &str| {
+        live_zones.len() >= REPLICAS
+            && layout.eligible_nodes().filter(|node| layout.zone(*node) == Some(zone)).count() == 1
+    };
     let is_lost = |node: &NodeId| {
         let spec = &layout.nodes[node];
         let factor = if !spec.may_lead {
             MAINTENANCE_FACTOR
-        } else if live_zones.contains(spec.zone.as_str()) {
+        } else if live_zones.contains(spec.zone.as_str()) || is_one_of_many_zones(&spec.zone) {
             1
         } else {
             ZONE_FACTOR
