@@ -114,7 +114,8 @@ impl NodeVitals {
         let shard = |has_quorum, leads| ShardGauges { leads, has_quorum };
         let shards = shards.all().into_iter();
         let shards = shards.map(|one| (one.shard, shard(one.group.has_quorum(), one.handle.status().leading)));
-        let others = topology.nodes.keys().filter(|node| **node != system.node());
+        // A node whose replicas are repaired is no reason for an alert.
+        let others = topology.nodes.keys().filter(|node| **node != system.node() && !topology.awaits_removal(**node));
         let peers = others.filter_map(|node| Some((*node, peer(&self.peers.get(*node)?, lags.get(node).copied()))));
         let (moves, move_age_seconds) = self.moves(&topology);
         NodeGauges {
