@@ -98,6 +98,16 @@ async fn wait_for_removal(
     loop {
         match fetch_cluster(connection).await {
             Ok(cluster) => left.retain(|id| cluster.nodes.iter().any(|node| node.id == *id)),
+            // The endpoint was one of the nodes, and knows nothing about the others any more.
+            Err(error) if error.details.iter().any(|line| line == "reason: NODE_REMOVED") => {
+                let advice =
+                    "the others are removed too once they are empty: run `baton cluster status` on a node that stays";
+                return if left.len() == 1 {
+                    Ok(Vec::new())
+                } else {
+                    Err(CliError { advice: advice.to_owned(), ..error })
+                };
+            }
             Err(CliError { exit: CliExit::Unavailable, .. }) if Instant::now() < deadline => {}
             Err(error) => return Err(error),
         }
