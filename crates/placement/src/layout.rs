@@ -103,8 +103,8 @@ impl ClusterLayout {
         self.shards.values().map(|nodes| self.zone_count(nodes)).min().unwrap_or(0)
     }
 
-    /// Returns whether moving or adding a replica, which takes a shard from the nodes `before` to those `after`, puts it
-    /// into the zone of another although a working node offers a zone of its own.
+    /// Returns whether moving or adding a replica, which takes a shard from the nodes `before` to those `after`, puts
+    /// it into the zone of another although a working node offers a zone of its own.
     pub fn wastes_zone(&self, before: &[NodeId], after: &[NodeId]) -> bool {
         let working: Vec<_> = self.eligible_nodes().filter(|node| !self.observed.unreachable.contains(node)).collect();
         let expected = self.zone_count(before) + after.len() - before.len();

@@ -1,4 +1,5 @@
-//! Makes a running replica the only voter of a group that has lost its majority, while the other survivors stay members.
+//! Makes a running replica the only voter of a group that has lost its majority, while the other survivors stay
+//! members.
 //!
 //! The replica is handed entries as if a leader of a much later term had committed them. That commits all of its log,
 //! because a lost leader may have acknowledged any of it. The caller must choose the survivor with the latest last

@@ -1,5 +1,5 @@
-//! Starts replica moves and splits automatically, on the leader of the system group (the Raft group for cluster-wide state).
-//! `baton_placement::balancer` decides when they are needed.
+//! Starts replica moves and splits automatically, on the leader of the system group (the Raft group for cluster-wide
+//! state). `baton_placement::balancer` decides when they are needed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

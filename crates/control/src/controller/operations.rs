@@ -210,8 +210,8 @@ impl PlacementController {
         !waits_for.is_empty() && !is_progressing && self.time_in_state(operation) > STUCK_AFTER
     }
 
-    /// Marks an operation as done if its old replica has been deleted. The error says what it is waiting for. A node that
-    /// has become unreachable deletes the replica when it returns.
+    /// Marks an operation as done if its old replica has been deleted. The error says what it is waiting for. A node
+    /// that has become unreachable deletes the replica when it returns.
     async fn finish_deletion(&self, operation: &MoveOperation, topology: &Topology) -> Result<(), String> {
         let from = operation.from.filter(|from| !self.system.silent_nodes(topology).contains(&from.node));
         if let Some((from, node)) = from.and_then(|from| Some((from, topology.nodes.get(&from.node)?))) {

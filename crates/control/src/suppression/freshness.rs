@@ -301,8 +301,8 @@ impl SuppressionList {
         self.freshness.borrow().as_of.is_none() && self.group().is_none_or(is_arriving)
     }
 
-    /// Checks that `leaving` is not needed for its copy. That is so unless another node responds but has no current copy,
-    /// such as a new one that is still receiving the list.
+    /// Checks that `leaving` is not needed for its copy. That is so unless another node responds but has no current
+    /// copy, such as a new one that is still receiving the list.
     pub async fn check_copies_besides(&self, leaving: NodeId) -> Result<(), ClusterError> {
         let topology = self.system.topology();
         let poll = async |node: &NodeRecord| {

@@ -117,8 +117,8 @@ impl SystemGroup {
         members.filter(|node| topology.shards.is_empty() || needed.contains(node)).collect()
     }
 
-    /// Asks the seeds whether this node was removed, whenever it reaches no leader. A node that returns with an old disk
-    /// may know only members that are gone as well.
+    /// Asks the seeds whether this node was removed, whenever it reaches no leader. A node that returns with an old
+    /// disk may know only members that are gone as well.
     pub async fn ask_seeds(self: Arc<Self>, seeds: Vec<String>) {
         while !self.is_removed() {
             tokio::time::sleep(POLL_INTERVAL).await;

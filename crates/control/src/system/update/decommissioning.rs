@@ -16,7 +16,8 @@ use super::{TopologyUpdate, no_such_node, refused};
 use crate::system::topology::Topology;
 
 impl TopologyUpdate {
-    /// Starts moving all replicas off the nodes. Refuses if they do not fit elsewhere, or would span fewer failure zones.
+    /// Starts moving all replicas off the nodes. Refuses if they do not fit elsewhere, or would span fewer failure
+    /// zones.
     ///
     /// Returns the moves off the nodes that are in progress, and those of an earlier call by the same caller.
     pub fn decommission(
@@ -49,7 +50,8 @@ impl TopologyUpdate {
         let leaves =
             |operation: &&MoveOperation| !operation.cancelled && operation.from.is_some_and(|it| it.node == node);
         let moves = self.topology.operations.values().filter(leaves);
-        // The restriction of a removed node is gone, so the caller's last moves off it are taken for its decommissioning.
+        // The restriction of a removed node is gone, so the caller's last moves off it are taken for its
+        // decommissioning.
         let last_call =
             || moves.clone().filter(|operation| operation.by == by).map(|operation| operation.begun_at).max();
         let since = self.topology.restrictions.get(&node).map(|record| record.since).or_else(last_call);

@@ -1,5 +1,5 @@
-//! Topology updates that start the moves which an operator requests, singly or as a plan. A repeated request returns the
-//! operations that it has started.
+//! Topology updates that start the moves which an operator requests, singly or as a plan. A repeated request returns
+//! the operations that it has started.
 
 use std::cmp::Reverse;
 use std::ops::Range;
