@@ -8,13 +8,19 @@ from datetime import datetime
 
 import grpc
 
-from baton import Client, IngestError, track
+from baton import Client, IngestError, error_reason, track
+from baton.admin.v1.cluster_pb2 import DrainRequest
+from baton.admin.v1.cluster_pb2_grpc import ClusterServiceStub
 from baton.v1.customer_pb2 import GetCustomerRequest
 from baton.v1.customer_pb2_grpc import CustomerServiceStub
+from baton.v1.event_pb2 import Accepted, EventResult, IngestResponse
 from baton.v1.message_pb2 import SendMessageRequest
 from baton.v1.message_pb2_grpc import MessageServiceStub
 
 ENDPOINTS, CA, KEY = (os.environ[name] for name in ("BATON_ENDPOINT", "BATON_CA", "BATON_KEY"))
+
+# A `google.rpc.Status` whose `ErrorInfo` has the reason `OVERLOADED`.
+OVERLOADED = b"\x08\x08\x1a\x38\x0a\x28type.googleapis.com/google.rpc.ErrorInfo\x12\x0c\x0a\x0aOVERLOADED"
 
 
 class ClusterTest(unittest.TestCase):
@@ -78,6 +84,45 @@ class ClusterTest(unittest.TestCase):
                 request = SendMessageRequest(customer_id="bob", template="unpublished", idempotency_key="1")
                 with Client(endpoints, ca=CA, key=KEY) as client, self.assertRaisesRegex(grpc.RpcError, "unpublished"):
                     MessageServiceStub(client.channel).Send(request)
+
+    def test_a_watch_fails_over(self) -> None:
+        with socket.socket() as closed:
+            closed.bind(("127.0.0.1", 0))
+            endpoints = [f"127.0.0.1:{closed.getsockname()[1]}"] * 6 + ENDPOINTS.split(",")
+            for _ in range(4):
+                with Client(endpoints, ca=CA, key=KEY) as client:
+                    self.assertEqual(len(next(client.watch_cluster()).nodes), 3)
+
+    def test_a_watch_ends_with_the_reason_of_a_refusal(self) -> None:
+        with Client(ENDPOINTS, ca=CA, key="baton_wrong") as client, self.assertRaises(grpc.RpcError) as raised:
+            next(client.watch_cluster())
+        self.assertEqual(error_reason(raised.exception), "KEY_UNKNOWN")
+
+    def test_every_call_is_repeated_after_an_overload(self) -> None:
+        refusals: list[bytes] = []
+
+        def respond(_: bytes, context: grpc.ServicerContext) -> bytes:
+            if refusals:
+                context.set_trailing_metadata((("grpc-status-details-bin", refusals.pop()),))
+                context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, "busy")
+            return IngestResponse(results=[EventResult(accepted=Accepted())]).SerializeToString()
+
+        server = grpc.server(ThreadPoolExecutor())
+        for service, method in [("baton.v1.EventService", "Ingest"), ("baton.admin.v1.ClusterService", "Drain")]:
+            handlers: dict[str, grpc.RpcMethodHandler[bytes, bytes]] = {
+                method: grpc.unary_unary_rpc_method_handler(respond)
+            }
+            server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler(service, handlers)])
+        port = server.add_insecure_port("127.0.0.1:0")
+        server.start()
+        self.addCleanup(server.stop, None)
+        with Client(f"127.0.0.1:{port}") as client:
+            refusals[:] = [OVERLOADED] * 2
+            self.assertTrue(client.ingest([track("ada", "Counted")])[0].HasField("accepted"))
+            # After a refusal for another reason, this call may have had an effect.
+            refusals[:] = [OVERLOADED, b"", OVERLOADED, OVERLOADED]
+            self.assertRaisesRegex(grpc.RpcError, "busy", ClusterServiceStub(client.channel).Drain, DrainRequest())
+            self.assertEqual(refusals, [OVERLOADED])
 
     def test_an_event_can_have_a_context(self) -> None:
         self.assertEqual(track("ada", "Counted", context={"locale": "de"}).context_json, '{"locale":"de"}')

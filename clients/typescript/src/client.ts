@@ -8,10 +8,12 @@ import { type ChangesOptions, follow } from "./changes.js";
 import { connect } from "./connection.js";
 import { batches, Delivery, isPending, retryAfterMs, UNKNOWN } from "./delivery.js";
 import { type EventFields, fromFields } from "./events.js";
+import type { ClusterUpdate } from "./gen/baton/admin/v1/cluster_pb.js";
 import { type Event, type EventResult, EventService } from "./gen/baton/v1/event_pb.js";
 import type { ChangeBatch } from "./gen/baton/v1/feed_pb.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, CALL_MS_MAX, Nodes, RETRY_MS } from "./nodes.js";
 import { failoverTransport } from "./transport.js";
+import { watch } from "./watch.js";
 
 /** After any other status, another attempt or another node may succeed. */
 const PERMANENT = [
@@ -114,6 +116,17 @@ export class Client {
    */
   changes(consumer: string, options: ChangesOptions = {}): AsyncGenerator<ChangeBatch> {
     return follow(this.#nodes, consumer, options);
+  }
+
+  /**
+   * Yields the states of nodes, shards and operations: first all of them, and then an update after each change.
+   *
+   * If the node fails, the watch continues on another one, whose first update has all operations again.
+   *
+   * @throws {ConnectError} No node has responded for a minute, or the API key lacks the role `read`.
+   */
+  watchCluster({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<ClusterUpdate> {
+    return watch(this.#nodes, signal);
   }
 
   /** Closes all connections. Await your calls first, because a retry would open them again. */

@@ -4,6 +4,7 @@ import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MethodOptions_IdempotencyLevel as Idempotency } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError, type Transport } from "@connectrpc/connect";
+import { errorReason } from "./errors.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, CALL_MS_MAX, type Nodes, RETRY_MS } from "./nodes.js";
 
 /** After these, another attempt or another node may succeed. Node.js reports a broken connection as any of the first three. */
@@ -34,7 +35,9 @@ export function failoverTransport(nodes: Nodes): Transport {
         } catch (failure) {
           if (signal?.aborted || !TRANSIENT.includes(ConnectError.from(failure).code)) throw failure;
           nodes.markDown(node);
-          const isRepeatable = method.idempotency !== Idempotency.IDEMPOTENCY_UNKNOWN;
+          // An overloaded node refuses a call before it reads the request.
+          const isRepeatable =
+            method.idempotency !== Idempotency.IDEMPOTENCY_UNKNOWN || errorReason(failure) === "OVERLOADED";
           if (!isRepeatable || performance.now() + backoff >= deadline) throw failure;
         }
         await sleep(randomInt(backoff / 2, backoff));

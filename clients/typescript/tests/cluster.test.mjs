@@ -2,9 +2,11 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { createServer as createHttp2Server } from "node:http2";
 import { createServer } from "node:net";
 import { after, test } from "node:test";
-import { Client, identify, track } from "baton-client";
+import { Client, errorReason, identify, track } from "baton-client";
+import { ClusterService } from "baton-client/admin/v1/cluster";
 import { CustomerService } from "baton-client/v1/customer";
 import { MessageService } from "baton-client/v1/message";
 
@@ -78,6 +80,42 @@ test("sends and reads fail over from a frozen node", async (t) => {
     assert.equal((await read).customerId, "bob");
   });
   await Promise.all(calls);
+});
+
+test("a watch fails over from a frozen node", async (t) => {
+  const withFrozen = `${endpoints},${await frozenNode(t)}`;
+  const watches = Array.from({ length: 20 }, async () => {
+    for await (const update of new Client(withFrozen, { ca, key }).watchCluster()) return update.nodes.length;
+  });
+  assert.deepEqual(new Set(await Promise.all(watches)), new Set([3]));
+});
+
+test("a watch ends with the reason of a refusal", async () => {
+  const update = new Client(endpoints, { ca, key: "baton_wrong" }).watchCluster().next();
+  assert.equal(await update.catch(errorReason), "KEY_UNKNOWN");
+});
+
+test("every call is repeated after an overload", async (t) => {
+  // A `google.rpc.Status` whose `ErrorInfo` has the reason `OVERLOADED`.
+  const overloaded = btoa("\x08\x08\x1a\x38\x0a\x28type.googleapis.com/google.rpc.ErrorInfo\x12\x0c\x0a\x0aOVERLOADED");
+  let refusals = [overloaded, overloaded];
+  const server = createHttp2Server((request, response) => {
+    request.resume();
+    const details = refusals.pop();
+    response.setHeader("content-type", "application/grpc");
+    const refusal = { "grpc-status": "8", ...(details ? { "grpc-status-details-bin": details } : {}) };
+    response.addTrailers(details === undefined ? { "grpc-status": "0" } : refusal);
+    // An `IngestResponse` with one accepted event.
+    response.end(Buffer.from(details === undefined ? "00000000040a020a00" : "", "hex"));
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const own = new Client(`127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`);
+  t.after(() => server.close() && own.close());
+  assert.equal((await own.ingest([track("ada", "Counted")]))[0]?.result.case, "accepted");
+  // After a refusal for another reason, this call may have had an effect.
+  refusals = [overloaded, "", overloaded, overloaded];
+  await assert.rejects(own.service(ClusterService).drain({}), /resource_exhausted/);
+  assert.deepEqual(refusals, [overloaded]);
 });
 
 test("an undefined value and half an emoji are accepted", async () => {

@@ -14,6 +14,7 @@ import grpc
 from google.protobuf import descriptor_pool
 from google.protobuf.descriptor_pb2 import MethodOptions
 
+from baton._errors import error_reason
 from baton._nodes import BACKOFF_SECONDS_MAX, BACKOFF_SECONDS_MIN, CALL_SECONDS_MAX, RETRY_SECONDS, Nodes
 
 # After these, another attempt or another node may succeed.
@@ -76,7 +77,10 @@ class _Method:
                 if failure.code() not in TRANSIENT:
                     raise
                 self._nodes.mark_down(node)
-                if self._idempotency == MethodOptions.IDEMPOTENCY_UNKNOWN or time.monotonic() + backoff >= deadline:
+                # An overloaded node refuses a call before it reads the request.
+                was_unread = error_reason(failure) == "OVERLOADED"
+                is_repeatable = was_unread or self._idempotency != MethodOptions.IDEMPOTENCY_UNKNOWN
+                if not is_repeatable or time.monotonic() + backoff >= deadline:
                     raise
             time.sleep(random.uniform(backoff / 2, backoff))
             backoff = min(2 * backoff, BACKOFF_SECONDS_MAX)

@@ -14,6 +14,8 @@ from baton._changes import follow
 from baton._channel import FailoverChannel
 from baton._delivery import Delivery
 from baton._nodes import BACKOFF_SECONDS_MAX, BACKOFF_SECONDS_MIN, CALL_SECONDS_MAX, RETRY_SECONDS, Nodes
+from baton._watch import watch
+from baton.admin.v1.cluster_pb2 import ClusterUpdate
 from baton.v1.event_pb2 import Event, EventResult, IngestRequest, Unknown
 from baton.v1.event_pb2_grpc import EventServiceStub
 from baton.v1.feed_pb2 import ChangeBatch
@@ -92,6 +94,16 @@ class Client:
             grpc.RpcError: No node has responded for a minute, or the consumer must be reset (`FAILED_PRECONDITION`).
         """
         return follow(self._nodes, consumer, cursor)
+
+    def watch_cluster(self) -> Generator[ClusterUpdate, None, None]:
+        """Yields the states of nodes, shards and operations: first all of them, and then an update after each change.
+
+        If the node fails, the watch continues on another one, whose first update has all operations again.
+
+        Raises:
+            grpc.RpcError: No node has responded for a minute, or the API key lacks the role `read`.
+        """
+        return watch(self._nodes)
 
     def close(self) -> None:
         """Closes all connections."""
