@@ -1,7 +1,8 @@
 //! Builds and installs the client packages as `docs/guides/send-events.md` says, and runs that page's programs. Each
-//! package then delivers 10,000 events while a leader is killed.
+//! package then delivers 10,000 events while a leader is killed. The Python package's example resizes a cluster.
 
 use std::path::Path;
+use std::time::Duration;
 
 use baton_client::Client;
 use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
@@ -12,10 +13,11 @@ use tests::binary::baton;
 use tests::caller::TestCaller;
 use tests::page;
 use tests::waiting::eventually;
+use tokio::time::sleep;
 
 use crate::Skipped;
 use crate::harness::{FILE_SINK, NodeProcess, read_timeline};
-use crate::shell::{require, run};
+use crate::shell::{require, run, try_run};
 
 /// A customer's second event in a call is refused, so the client must retry it.
 const BUSY: &str = "[actors]\ncustomer_queue_max = 1\n";
@@ -46,6 +48,62 @@ pub(crate) async fn node_js() -> Result<String, Skipped> {
 pub(crate) async fn python() -> Result<String, Skipped> {
     let tests = "venv/bin/python -m unittest discover ../baton/clients/python/tests";
     check(Language { heading: "Python", probe: "python3 --version", customer: "petra", tests }).await
+}
+
+pub(crate) async fn python_resizes_a_cluster() -> Result<String, Skipped> {
+    let directory = tempfile::tempdir().unwrap();
+    let directory = directory.path();
+    require(directory, "python3 --version").await?;
+    run(directory, &format!("{PREPARE}\npython3 -m venv venv\nvenv/bin/pip install ./baton/clients/python")).await;
+    let mut cluster = LocalCluster::start(LocalClusterConfig {
+        secured: true,
+        late_nodes: 2,
+        shard_count: 5,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::temporary(baton(), 5)
+    })
+    .await
+    .unwrap();
+    let admin = TestCaller::admin(&cluster, 3);
+    admin.until_settled().await;
+    let key = admin.run("key create autoscaler --role operator").await;
+    let ca = cluster.ca_certificate().unwrap().display().to_string();
+    let resize = async |endpoints: &str, arguments: &str| {
+        let variables = format!("BATON_KEY={key} BATON_CA={ca} BATON_ENDPOINT={endpoints}");
+        let program = "venv/bin/python baton/clients/python/examples/resize_cluster.py";
+        try_run(directory, &format!("{variables} timeout 300 {program} {arguments}")).await
+    };
+    // The number of replicas on each node.
+    let replicas = async || {
+        let status: Value = admin.run("cluster status -o json").await.parse().unwrap();
+        let shards = status["shards"].as_array().unwrap();
+        let count = |node: &Value| {
+            shards.iter().filter(|shard| shard["replicas"].as_array().unwrap().contains(&node["id"])).count()
+        };
+        status["nodes"].as_array().unwrap().iter().map(count).collect::<Vec<_>>()
+    };
+
+    // The program begins before two of its endpoints exist.
+    let endpoints = cluster.endpoints().join(",");
+    let join = async {
+        sleep(Duration::from_secs(2)).await;
+        [4, 5].map(|number| cluster.node_mut(number).start().unwrap())
+    };
+    let (grown, _) = tokio::join!(resize(&endpoints, "grow 5"), join);
+    assert!(grown.as_ref().unwrap().ends_with("healthy"), "{grown:?}");
+    assert_eq!(replicas().await, [3; 5]);
+
+    for (nodes, reason) in [("9", "NOT_FOUND"), ("1 2 3", "CLUSTER_STATE")] {
+        let refusal = resize(&endpoints, &format!("shrink {nodes}")).await.unwrap_err();
+        assert!(refusal.contains(&format!("\n{reason}: ")), "{refusal}");
+    }
+    // Node 1 has initialised the cluster. When the program runs again, two of its endpoints refuse all calls.
+    for _ in 0..2 {
+        let shrunk = resize(&endpoints, "shrink 1 4").await.unwrap();
+        assert!(shrunk.ends_with("healthy"), "{shrunk}");
+        assert_eq!(replicas().await, [5; 3]);
+    }
+    Ok("it grew to five nodes, and shrank to three".to_owned())
 }
 
 async fn check(Language { heading, probe, customer, tests }: Language) -> Result<String, Skipped> {
