@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::Context;
 use baton_client::{Client, ClientConfig, Node};
 use baton_local_cluster::{LocalCluster, LocalClusterConfig};
 use baton_wire::pb::admin::v1 as admin;
@@ -47,11 +48,16 @@ pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<MoveMeasure
     let began = Instant::now();
     let node = u64::try_from(NODES)?;
     let by = || "a bench".to_owned();
-    let leave = admin::DecommissionRequest { node, by: by(), ..Default::default() };
-    let leaving = client.ask(leave, async |node: Node, request| node.cluster().decommission(request).await).await?;
+    // Decommissioning would also remove the node, so its replicas are moved one by one.
+    let status = async |node: Node, request| node.cluster().get_cluster(request).await;
+    let mut leaving = client.ask(admin::GetClusterRequest {}, status).await?.shards;
+    leaving.retain(|shard| shard.replicas.contains(&node));
+    for shard in &leaving {
+        let to = (1..node).find(|other| !shard.replicas.contains(other)).context("a shard is on every node")?;
+        let leave = admin::MoveReplicaRequest { shard: shard.id, from: node, to, by: by(), force: false };
+        client.ask(leave, async |node: Node, request| node.cluster().move_replica(request).await).await?;
+    }
     settled(&client).await?;
-    let back = admin::RecommissionRequest { node, by: by() };
-    client.ask(back, async |node: Node, request| node.cluster().recommission(request).await).await?;
     let planned = async |node: Node, request| node.cluster().plan_rebalance(request).await;
     let version = client.ask(admin::PlanRebalanceRequest::default(), planned).await?.version;
     let apply = admin::ApplyPlanRequest { version, by: by() };
@@ -60,7 +66,7 @@ pub async fn measure(binary: PathBuf, shards: u32) -> anyhow::Result<MoveMeasure
     let ended = Instant::now();
     let rest = writers.waits(rest, began);
     let moving = writers.waits(began, ended);
-    let moves = leaving.operations.len() + coming.operations.len();
+    let moves = leaving.len() + coming.operations.len();
     let failed = writers.end().await;
     cluster.stop().await?;
     Ok(MoveMeasurements { rest, moving, moves, took: ended - began, failed })
