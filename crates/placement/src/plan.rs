@@ -399,4 +399,4 @@ fn moves_between(before: &ClusterLayout, after: &ClusterLayout) -> Vec<ReplicaMo
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -54,4 +54,4 @@ fn is_repair(operation: &MoveOperation, observed: &ObservedState) -> bool {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

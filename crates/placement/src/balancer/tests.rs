@@ -1,7 +1,5 @@
 //! Tests when the balancer repairs, splits and evens out, with simulated time.
 
-use baton_model::ids::ShardId;
-
 use super::*;
 use crate::layout::NodeSpec;
 use crate::observed::{NodeStatus, RaftGroup, ReplicaStatus};
@@ -31,7 +29,8 @@ fn evaluate_until_patience_ends(
         let now = Duration::from_mins(minute);
         let silence =
             (1..=4).map(|node| (NodeId(node), if node == silent_node { now } else { Duration::ZERO })).collect();
-        state.evaluate(now, PATIENCE, ClusterView { layout, version: version(minute), silence, has_running_moves })
+        let view = ClusterView { layout, version: version(minute), silence, has_running_moves, split: None };
+        state.evaluate(now, PATIENCE, view)
     };
     let mut results: Vec<_> = (0..=5).map(evaluate).collect();
     let last = results.pop().flatten();
@@ -43,11 +42,11 @@ fn evaluate_until_patience_ends(
 fn a_node_that_stays_silent_is_lost() {
     assert_eq!(
         evaluate_until_patience_ends(&layout(), |_| 1, 2, false),
-        Some(BalancerAction { lost: [NodeId(2)].into(), scope: PlanScope::Urgent })
+        Some(BalancerAction::Move { lost: [NodeId(2)].into(), scope: PlanScope::Urgent })
     );
     assert_eq!(
         evaluate_until_patience_ends(&layout(), |_| 1, 2, true),
-        Some(BalancerAction { lost: [NodeId(2)].into(), scope: PlanScope::Urgent }),
+        Some(BalancerAction::Move { lost: [NodeId(2)].into(), scope: PlanScope::Urgent }),
         "running moves do not delay a repair"
     );
     let mut in_maintenance = layout();
@@ -66,11 +65,10 @@ fn a_node_that_stays_silent_is_lost() {
 fn a_full_disk_is_relieved_in_an_unstable_cluster() {
     let mut layout = layout();
     layout.nodes.get_mut(&NodeId(2)).unwrap().may_lead = false;
-    let replicas =
-        [(RaftGroup::Shard(ShardId(0)), ReplicaStatus { bytes: 100, ..ReplicaStatus::default() })].into();
+    let replicas = [(RaftGroup::Shard(ShardId(0)), ReplicaStatus { bytes: 100, ..ReplicaStatus::default() })].into();
     layout.observed.statuses.insert(NodeId(3), NodeStatus { replicas, ..NodeStatus::default() });
     let action = evaluate_until_patience_ends(&layout, |minute| minute, 0, true);
-    assert_eq!(action, Some(BalancerAction { lost: BTreeSet::new(), scope: PlanScope::Urgent }));
+    assert_eq!(action, Some(BalancerAction::Move { lost: BTreeSet::new(), scope: PlanScope::Urgent }));
 }
 
 #[test]
@@ -93,7 +91,7 @@ fn only_a_repair_ends_a_split_and_none_waits_for_a_sealing_one() {
 fn replicas_that_stay_uneven_are_evened_out() {
     assert_eq!(
         evaluate_until_patience_ends(&layout(), |_| 1, 0, false),
-        Some(BalancerAction { lost: BTreeSet::new(), scope: PlanScope::All })
+        Some(BalancerAction::Move { lost: BTreeSet::new(), scope: PlanScope::All })
     );
     assert_eq!(
         evaluate_until_patience_ends(&layout(), |minute| minute / 3, 0, false),
@@ -101,9 +99,36 @@ fn replicas_that_stay_uneven_are_evened_out() {
         "the layout keeps changing"
     );
     assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 0, true), None, "moves are running");
-    assert_eq!(
-        evaluate_until_patience_ends(&layout(), |_| 1, 4, false),
-        None,
-        "nothing goes to a node that is silent"
-    );
+    assert_eq!(evaluate_until_patience_ends(&layout(), |_| 1, 4, false), None, "nothing goes to a node that is silent");
+}
+
+/// Each character is a minute. A digit is the shard that should be split, and those before it have been. With `.` none
+/// should, with `-` a split runs, with `!` a node is silent, and with `u` a replica is missing. `S` starts a split.
+#[test]
+fn a_split_waits_for_the_delay_and_further_ones_follow_at_once() {
+    for (minutes, expected, why) in [
+        ("000000-1", ".....S.S", "the second split follows the first"),
+        ("000000-000000", ".....S......S", "a split that has failed waits again"),
+        ("000.000000", ".........S", "the need must last"),
+        ("00000!0", "......S", "the cluster must be stable"),
+        ("00000u0", "......S", "a repair goes first"),
+    ] {
+        let mut state = BalancerState::default();
+        let evaluate = |(minute, moment)| {
+            let mut layout = layout();
+            let mut silence = BTreeMap::new();
+            match moment {
+                '1' => drop(layout.shards.remove(&ShardId(0))),
+                '!' => drop(silence.insert(NodeId(4), SILENCE_MAX)),
+                'u' => layout.shards.get_mut(&ShardId(1)).unwrap().truncate(2),
+                _ => {}
+            }
+            let split = layout.shards.keys().copied().next().filter(|_| !".-".contains(moment));
+            let has_running_moves = moment == '-';
+            let view = ClusterView { layout: &layout, version: minute, silence, has_running_moves, split };
+            let action = state.evaluate(Duration::from_mins(minute), PATIENCE, view);
+            if action == Some(BalancerAction::Split) { 'S' } else { '.' }
+        };
+        assert_eq!((0..).zip(minutes.chars()).map(evaluate).collect::<String>(), expected, "{why}");
+    }
 }

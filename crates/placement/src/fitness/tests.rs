@@ -118,3 +118,26 @@ fn a_successor_needs_a_majority_of_linked_voters_that_sync_in_time() {
         assert_eq!(is_electable(NodeId(1), &voters, Duration::from_millis(200)), expected, "{links:?}, {sync_ms:?}");
     }
 }
+
+#[test]
+fn a_provider_impairs_a_node_only_if_it_works_on_another_at_the_same_time() {
+    let run = |is_failing, first, last| {
+        let [first, last] = [first, last].map(|second| Timestamp::from_second(second).unwrap());
+        ProviderRun { is_failing, first, last }
+    };
+    // Node 1 fails at `relay` from second 100 to 120. The row is the run of the other nodes.
+    for (provider, theirs, expected, why) in [
+        ("relay", run(false, 0, 120), "d..", "it works on the others"),
+        ("relay", run(false, 0, 90), "d..", "it did so just before"),
+        ("relay", run(false, 0, 89), "...", "their successes are too old"),
+        ("relay", run(false, 121, 130), "...", "the provider itself may have recovered"),
+        ("relay", run(true, 100, 120), "...", "it fails everywhere"),
+        ("sms", run(false, 0, 120), "...", "no other node has used it"),
+    ] {
+        let damage = |node, condition: &mut NodeCondition| {
+            let (provider, run) = if node == 1 { ("relay", run(true, 100, 120)) } else { (provider, theirs) };
+            condition.providers.insert(provider.to_owned(), run);
+        };
+        assert_eq!(judge(3, |_, _| Some(1), damage), expected, "{why}");
+    }
+}

@@ -2,6 +2,7 @@
 //! nodes, spread them across zones, balance replicas and leaders, and leave nothing for a second plan to do.
 
 mod measured;
+mod repairs;
 
 use std::collections::BTreeSet;
 
@@ -9,6 +10,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::layout::NodeSpec;
+use crate::observed::{NodeStatus, RaftGroup, ReplicaStatus};
 
 fn node_in_zone(zone: &str) -> NodeSpec {
     NodeSpec { zone: zone.to_owned(), capacity: 1, takes_replicas: true, may_lead: true }
@@ -16,10 +18,25 @@ fn node_in_zone(zone: &str) -> NodeSpec {
 
 /// Builds a layout with one node per entry of `zones`, numbered from 1. Each entry of `shards` lists the nodes of a
 /// shard's replicas, the preferred leader first.
-fn cluster(zones: &[&str], shards: &[&[u64]]) -> ClusterLayout {
+pub(crate) fn cluster(zones: &[&str], shards: &[&[u64]]) -> ClusterLayout {
     let nodes = zones.iter().enumerate().map(|(index, zone)| (NodeId(index as u64 + 1), node_in_zone(zone)));
     let shards = (0..).map(ShardId).zip(shards.iter().map(|nodes| nodes.iter().copied().map(NodeId).collect()));
     ClusterLayout { nodes: nodes.collect(), shards: shards.collect(), ..ClusterLayout::default() }
+}
+
+/// Adds the reports of nodes whose disks take `disk_bytes` each, and on which the preferred leaders lead.
+pub(crate) fn with_reports(mut layout: ClusterLayout, shard_bytes: &[u64], disk_bytes: u64) -> ClusterLayout {
+    let empty = NodeStatus { spare_bytes: disk_bytes, ..NodeStatus::default() };
+    layout.observed.statuses = layout.nodes.keys().map(|node| (*node, empty.clone())).collect();
+    for ((shard, nodes), bytes) in layout.shards.iter().zip(shard_bytes) {
+        for node in nodes {
+            let status = layout.observed.statuses.get_mut(node).unwrap();
+            status.spare_bytes -= bytes;
+            let replica = ReplicaStatus { bytes: *bytes, leads: *node == nodes[0], ..ReplicaStatus::default() };
+            status.replicas.insert(RaftGroup::Shard(*shard), replica);
+        }
+    }
+    layout
 }
 
 /// Generates layouts in which some nodes may not keep replicas or lead, and some shards have too few replicas or
@@ -263,6 +280,31 @@ fn with_unreachable(mut layout: ClusterLayout, node: u64) -> ClusterLayout {
 fn a_node_with_a_full_disk_gets_nothing() {
     let mut layout = cluster(&[""; 4], &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2], &[1, 2]]);
     assert!(plan(&layout).moves.iter().any(|change| change.to == NodeId(4)));
-    layout.observed.statuses.insert(NodeId(4), crate::observed::NodeStatus::default());
+    layout.observed.statuses.insert(NodeId(4), NodeStatus::default());
     assert_eq!(plan(&layout).moves, [ReplicaMove { shard: ShardId(3), from: None, to: NodeId(3) }]);
+}
+
+#[test]
+fn a_repair_fills_no_disk_beyond_90_percent() {
+    for (used_percent, moves, stuck) in [(88, 1, 0), (89, 0, 1)] {
+        let layout = with_reports(cluster(&[""; 4], &[&[1, 2, 3], &[4]]), &[2, used_percent], 100);
+        let plan = plan_within(&layout.without(&[NodeId(1)].into()), PlanScope::Evacuation);
+        assert_eq!((plan.moves.len(), plan.stuck.len()), (moves, stuck), "node 4 is {used_percent} % full");
+    }
+}
+
+#[test]
+fn a_move_wastes_a_zone_only_if_a_working_node_offers_one() {
+    for (before, after, down, expected) in [
+        (&[1, 2, 3][..], &[1, 4, 3][..], 0, true),
+        (&[1, 2, 3], &[4, 2, 3], 0, false),
+        (&[1, 2], &[1, 2, 4], 0, true),
+        (&[1, 2], &[1, 2, 3], 0, false),
+        (&[1, 2, 3], &[1, 2, 4], 3, false),
+        (&[1, 4, 2], &[1, 4, 3], 0, false),
+    ] {
+        let layout = with_unreachable(cluster(&["a", "b", "c", "a"], &[before, after]), down);
+        let wastes = layout.wastes_zone(&layout.shards[&ShardId(0)], &layout.shards[&ShardId(1)]);
+        assert_eq!(wastes, expected, "from {before:?} to {after:?}, with node {down} down");
+    }
 }

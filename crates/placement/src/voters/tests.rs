@@ -3,7 +3,7 @@
 use super::*;
 
 /// Parses replicas, numbered from 1. Each word is a zone letter and a role: `l` leader, `v` voter, `d`
-/// decommissioned voter, `a` absent voter, `x` lost voter, `f` learner, `e` learner without shards, `-` lagging
+/// decommissioned voter, `a` absent voter (silent, or in maintenance), `x` lost voter, `f` learner, `e` learner without shards, `-` lagging
 /// learner.
 fn candidates(replicas: &str) -> Vec<VoterCandidate<'_>> {
     let candidate = |(number, text)| {
@@ -47,6 +47,10 @@ fn voters_change_according_to_roles_and_zones() {
         ("Al Av Aa Av Av", "", "one of five may be restarted"),
         ("Al Av Ax Av Ax", "1 2 3 4", "lost voters of five leave one by one"),
         ("Al Av Ax", "", "two of two would be no better than two of three"),
+        ("Al Bv Cd", "1 2", "a voter that leaves gives up its vote even without a successor"),
+        ("Al Bd", "1", "down to a single voter"),
+        ("Al Av Av Av Ad", "1 2 3 4", "and as one of five"),
+        ("Al Bv Cd C-", "", "but it waits for a learner that is catching up"),
     ] {
         let next = next_voters(&candidates(replicas)).unwrap_or_default();
         let next: Vec<String> = next.iter().map(ToString::to_string).collect();

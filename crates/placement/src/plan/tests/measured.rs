@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::balancer::{BalancerState, ClusterView};
-use crate::observed::{NodeStatus, ObservedState, RaftGroup, ReplicaStatus};
+use crate::observed::ObservedState;
 
 const GB: u64 = 1_000_000_000;
 
@@ -126,8 +126,13 @@ fn load_based_leader_changes_have_a_cooldown() {
     cluster.layout.shards.values_mut().for_each(|nodes| nodes.sort());
     let mut balancer = BalancerState::default();
     let acts = [0, 5, 10, 34, 35].map(|minute| {
-        let view =
-            ClusterView { layout: &cluster.layout, version: 0, silence: BTreeMap::new(), has_running_moves: false };
+        let view = ClusterView {
+            layout: &cluster.layout,
+            version: 0,
+            silence: BTreeMap::new(),
+            has_running_moves: false,
+            split: None,
+        };
         balancer.evaluate(Duration::from_mins(minute), Duration::from_mins(5), view).is_some()
     });
     assert_eq!(acts, [false, true, false, false, true]);
