@@ -2,6 +2,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use baton_model::ids::ReplicaId;
+use baton_storage::records::NodeRecord;
+
 use super::*;
 
 /// A clock that the test sets, in seconds.
@@ -88,5 +91,31 @@ fn a_node_that_reaches_no_majority_blames_no_other() {
     for (round, expected) in [("-+", true), ("++", false), ("--", false), ("-", false), ("--+", false), ("--++", true)]
     {
         assert_eq!(watch_after(&[round]).cannot_reach(NodeId(2)), expected, "{round}");
+    }
+}
+
+#[test]
+fn dead_nodes_without_a_replica_or_a_vote_do_not_count_against_this_one() {
+    let record = |number| NodeRecord {
+        node: NodeId(number),
+        system_replica: ReplicaId(number),
+        nonce: String::new(),
+        peer_address: format!("node-{number}:7401"),
+        grpc_address: format!("node-{number}:7400"),
+        zone: String::new(),
+        capacity: 1,
+        joined_at: Timestamp::UNIX_EPOCH,
+    };
+    let topology =
+        Topology { nodes: (1..=6).map(|node| (NodeId(node), record(node))).collect(), ..Topology::default() };
+    // Nodes 1 to 3 are active.
+    for (round, members, blames_node_2) in [("-+---", 2, true), ("-++--", 3, true), ("-+<--", 3, false)] {
+        let watch = watch_after(&[round]);
+        watch.follow_members(&topology, &(1..=3).map(NodeId).collect());
+        assert_eq!(
+            (watch.evidence().members.len(), watch.cannot_reach(NodeId(2))),
+            (members, blames_node_2),
+            "{round}"
+        );
     }
 }

@@ -73,3 +73,12 @@ fn lag_and_downtime_come_from_peers() {
     let seen: Vec<_> = nodes.iter().map(|node| (&*node.version, node.lag_entries, away(node))).collect();
     assert_eq!(seen, [("1.2.3", 0, None), ("1.2.3", 5, None), ("", 42, Some(80))]);
 }
+
+#[test]
+fn states_and_votes_come_from_the_node_that_was_asked() {
+    let leaving = pb::Node { state: pb::NodeState::Decommissioning.into(), ..node(2, false) };
+    let outdated = pb::Node { state: pb::NodeState::Active.into(), voter: true, ..node(2, true) };
+    let view = views(vec![response_from(1, vec![node(1, true), leaving], &[]), response_from(2, vec![outdated], &[])]);
+    let node = &view.unwrap().nodes[1];
+    assert_eq!((node.state(), node.voter, node.ready), (pb::NodeState::Decommissioning, false, true));
+}

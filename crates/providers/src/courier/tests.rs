@@ -329,3 +329,20 @@ async fn relay_that_postpones_every_new_email_counts_as_refusing() {
         assert_eq!(!courier.refusing().is_empty(), is_refusing, "attempt {attempt}");
     }
 }
+
+#[test]
+fn a_run_of_successes_ends_with_a_failure_or_a_long_pause() {
+    let accepted = ProviderOutcome::Accepted { provider_message_id: None };
+    let mut activity = ProviderActivity::default();
+    for (second, outcome, expected) in [
+        (1, accepted.clone(), Some((1, 1))),
+        (11, accepted.clone(), Some((1, 11))),
+        (12, ProviderOutcome::InvalidAddress { reason: String::new() }, Some((1, 11))),
+        (22, accepted.clone(), Some((22, 22))),
+        (23, ProviderOutcome::RetryLater { reason: String::new(), after: None }, None),
+        (24, accepted, Some((24, 24))),
+    ] {
+        activity.record(Timestamp::UNIX_EPOCH, Duration::ZERO, &outcome, MachineTime(Duration::from_secs(second)));
+        assert_eq!(activity.successes.map(|(first, last)| (first.0.as_secs(), last.0.as_secs())), expected, "{second}");
+    }
+}

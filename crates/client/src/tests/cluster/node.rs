@@ -95,6 +95,8 @@ impl EventService for FakeNode {
 
 #[tonic::async_trait]
 impl ClusterService for FakeNode {
+    type WatchClusterStream = BoxStream<'static, Result<admin::ClusterUpdate, Status>>;
+
     async fn get_cluster(&self, _: Request<admin::GetClusterRequest>) -> Result<Response<admin::Cluster>, Status> {
         let state = self.state.lock().unwrap();
         let node = |(id, address): (&u64, &SocketAddr)| admin::Node {
@@ -129,6 +131,24 @@ impl ClusterService for FakeNode {
     }
 
     async fn split_shards(&self, _: Request<admin::SplitShardsRequest>) -> Result<Response<admin::Operations>, Status> {
+        Err(unused())
+    }
+
+    async fn get_health(&self, _: Request<admin::GetHealthRequest>) -> Result<Response<admin::Health>, Status> {
+        Err(unused())
+    }
+
+    async fn watch_cluster(
+        &self,
+        _: Request<admin::WatchClusterRequest>,
+    ) -> Result<Response<Self::WatchClusterStream>, Status> {
+        Err(unused())
+    }
+
+    async fn rebuild_system(
+        &self,
+        _: Request<admin::RebuildSystemRequest>,
+    ) -> Result<Response<admin::SystemRebuild>, Status> {
         Err(unused())
     }
 

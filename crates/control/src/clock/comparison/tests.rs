@@ -5,7 +5,7 @@ use super::*;
 /// Asserts the median of these clocks in a cluster of `nodes` nodes. `None` means that there are too few readings.
 fn assert_median(own: i64, peers: &[i64], nodes: usize, median: Option<i64>) {
     let peers: Vec<Timestamp> = peers.iter().map(|peer| from_millis(*peer)).collect();
-    let comparison = ClockComparison::from_readings(Duration::ZERO, [peers, vec![from_millis(own)]].concat(), nodes);
+    let comparison = ClockComparison::from_readings(Duration::ZERO, [&peers[..], &[from_millis(own)]].concat(), nodes);
     let got = comparison.map(|comparison| comparison.median.as_millisecond());
     assert_eq!(got, median, "{own} among {peers:?} of {nodes}");
 }

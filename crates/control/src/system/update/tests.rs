@@ -6,18 +6,21 @@
 use baton_model::audit::AuditChange;
 use baton_model::ids::ClusterId;
 use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
+use baton_model::profile::SendingPause;
 use baton_placement::balancer::BalancerSettings;
 use baton_placement::observed::RaftGroup;
-use baton_placement::plan::PlanScope;
+use baton_placement::plan::{PlanScope, plan};
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
+use baton_storage::records::rebuilds::SystemRebuildRecord;
 use baton_storage::records::{ClusterRecord, NodeRecord, ShardRecord};
 use jiff::SignedDuration;
 
-use super::requests::{BalancerRequest, DrainOutcome, SettingsChange};
+use super::requests::{BalancerRequest, DrainOutcome, MoveRequest, SettingsChange};
 use super::*;
 use crate::settings::decision_settings;
 
+mod repeating;
 mod splitting;
 
 const SHARD: ShardId = ShardId(0);
@@ -62,6 +65,7 @@ fn cluster() -> TopologyUpdate {
         ..Topology::default()
     };
     TopologyUpdate {
+        stored: topology.clone(),
         topology,
         observed: ObservedState {
             voters: [(RaftGroup::System, (1..=4).map(NodeId).collect())].into(),
@@ -76,7 +80,7 @@ fn cluster() -> TopologyUpdate {
 
 /// Returns a request to move the replica of shard 0 between two nodes.
 fn move_request(from: u64, to: u64) -> MoveRequest {
-    MoveRequest { shard: SHARD, from: Some(NodeId(from)), to: NodeId(to), by: "ada".to_owned() }
+    MoveRequest { shard: SHARD, from: Some(NodeId(from)), to: NodeId(to), is_forced: false, by: "ada".to_owned() }
 }
 
 /// Returns the nodes of shard 0, the preferred leader first.
@@ -88,6 +92,34 @@ fn replica_nodes(update: &TopologyUpdate) -> Vec<u64> {
 fn assert_refused<T: std::fmt::Debug>(result: Result<T, ClusterError>, expected: &str) {
     let Err(ClusterError::Refused { reason }) = result else { panic!("{result:?}") };
     assert!(reason.contains(expected), "{reason}");
+}
+
+#[track_caller]
+fn assert_not_yet<T: std::fmt::Debug>(result: Result<T, ClusterError>, expected: &str) {
+    let Err(ClusterError::NotYet { reason }) = result else { panic!("{result:?}") };
+    assert!(reason.contains(expected), "{reason}");
+}
+
+#[track_caller]
+fn assert_already_started<T: std::fmt::Debug>(result: Result<T, ClusterError>, expected: &str) {
+    let Err(ClusterError::AlreadyStarted { reason }) = result else { panic!("{result:?}") };
+    assert!(reason.contains(expected), "{reason}");
+}
+
+fn decommission(update: &mut TopologyUpdate, nodes: &[u64]) -> Result<Vec<MoveOperation>, ClusterError> {
+    update.decommission(&nodes.iter().copied().map(NodeId).collect(), "ada", "old disk")
+}
+
+/// Adds an empty node.
+fn join(update: &mut TopologyUpdate, number: u64) {
+    let node = NodeRecord { node: NodeId(number), ..update.topology.nodes[&NodeId(4)].clone() };
+    update.topology.nodes.insert(node.node, node);
+}
+
+/// Returns a plan that moves the replica of shard 0 from node 2 to node 4, which the planner would not propose.
+fn shown_plan() -> PlacementPlan {
+    let moves = vec![ReplicaMove { shard: SHARD, from: Some(NodeId(2)), to: NodeId(4) }];
+    PlacementPlan { moves, ..PlacementPlan::default() }
 }
 
 #[test]
@@ -129,7 +161,6 @@ fn a_cancelled_operation_leaves_everything_as_it_was() {
     assert!(!topology.is_incoming(SHARD, to), "a cancelled replica is no longer expected");
     let members = [(to.replica, to.node), (ReplicaId(12), NodeId(2)), (ReplicaId(1_000), NodeId(4))];
     assert_eq!(topology.orphans(SHARD, members), [to.replica], "id 1000 is not yet issued, so it is not an orphan");
-    assert_refused(update.cancel(begun.id), "operation 1 has already ended: cancelled");
 }
 
 #[test]
@@ -146,26 +177,30 @@ fn cancelling_a_move_cancels_dependent_moves() {
 #[test]
 fn invalid_requests_are_refused_with_advice() {
     let mut update = cluster();
-    assert_refused(update.begin_move(&move_request(4, 1)), "node 1 already has, or is receiving, a replica of shard 0");
-    assert_refused(update.begin_move(&move_request(9, 4)), "node 9 has no replica of shard 0 (replica nodes: 1, 2, 3)");
-    assert_refused(update.begin_move(&move_request(1, 9)), "node 9 does not exist");
+    assert_refused(update.begin_move(&move_request(4, 1)), "node 1 already has a replica of shard 0");
+    assert_refused(update.begin_move(&move_request(4, 4)), "node 4 has no replica of shard 0 (replica nodes: 1, 2, 3)");
+    assert_eq!(update.begin_move(&move_request(9, 4)), Err(no_such_node(NodeId(9))));
+    assert_eq!(update.begin_move(&move_request(1, 9)), Err(no_such_node(NodeId(9))));
     assert_refused(update.begin_move(&MoveRequest { from: None, ..move_request(1, 4) }), "specify which one to move");
     assert_refused(update.prefer_leader(SHARD, NodeId(4)), "node 4 has no replica of shard 0");
-    assert_refused(update.remove_node(NodeId(1)), "node 1 has 1 replica and");
-    assert_refused(update.apply_plan(3, None, "ada"), "the cluster has changed since plan 3 was made");
+    assert_refused(update.remove_node(NodeId(1)), "node 1 has 1 replica: decommission it instead");
+    assert_eq!(update.apply_plan(3, &shown_plan(), "ada"), Err(ClusterError::PlanOutdated { version: 3 }));
     let begun = update.begin_move(&move_request(1, 4)).unwrap();
-    assert_refused(update.begin_move(&move_request(2, 4)), "node 4 already has, or is receiving, a replica of shard 0");
+    assert_already_started(
+        update.begin_move(&move_request(2, 4)),
+        "operation 1 is already moving a replica of shard 0",
+    );
     assert!(update.set_operation_state(&begun, MoveState::Joint));
-    assert_refused(update.cancel(begun.id), "then run `baton cluster move 0 --from 4 --to 1` to undo it");
+    assert_already_started(update.cancel(begun.id), "then run `baton cluster move 0 --from 4 --to 1` to undo it");
 }
 
 #[test]
 fn decommission_needs_room_on_other_nodes() {
     let mut update = cluster();
-    let begun = update.decommission(NodeId(2), "ada", "old disk").unwrap();
+    let begun = decommission(&mut update, &[2]).unwrap();
     assert_eq!(begun.iter().map(|operation| operation.to.node.0).collect::<Vec<_>>(), [4, 1]);
-    assert_refused(update.remove_node(NodeId(2)), "2 operations in progress");
-    assert_refused(update.decommission(NodeId(1), "ada", ""), "2 nodes would remain");
+    assert_not_yet(update.remove_node(NodeId(2)), "2 operations in progress");
+    assert_refused(decommission(&mut update, &[1]), "2 nodes would remain");
     update.recommission(NodeId(2), "ada").unwrap();
     assert!(update.topology.operations.values().all(|operation| operation.cancelled));
 }
@@ -174,19 +209,19 @@ fn decommission_needs_room_on_other_nodes() {
 fn requests_that_would_cost_a_quorum_are_refused() {
     let mut update = cluster();
     update.begin_maintenance(NodeId(1), "ada", "new kernel").unwrap();
-    assert_refused(update.begin_maintenance(NodeId(2), "ada", ""), "1 shard would lose quorum without node 2");
+    assert_not_yet(update.begin_maintenance(NodeId(2), "ada", ""), "1 shard would lose quorum without node 2");
     update.begin_maintenance(NodeId(1), "ada", "the same again").unwrap();
     update.end_maintenance(NodeId(1)).unwrap();
     update.begin_maintenance(NodeId(2), "ada", "").unwrap();
     update.end_maintenance(NodeId(2)).unwrap();
 
     update.observed.unreachable = [NodeId(3), NodeId(4)].into();
-    assert_refused(update.begin_maintenance(NodeId(1), "ada", ""), "because nodes 3, 4 are already down");
+    assert_not_yet(update.begin_maintenance(NodeId(1), "ada", ""), "because nodes 3, 4 are already down");
     assert_refused(update.begin_move(&move_request(1, 4)), "node 4 is down");
-    assert_refused(update.decommission(NodeId(1), "ada", ""), "3 nodes would remain, nodes 3, 4 are down, and each");
+    assert_refused(decommission(&mut update, &[1]), "3 nodes would remain, nodes 3, 4 are down, and each");
 
     update.topology.shards.clear();
-    assert_refused(update.remove_node(NodeId(1)), "the system group would lose quorum without the vote of node 1");
+    assert_not_yet(update.remove_node(NodeId(1)), "the system group would lose quorum without the vote of node 1");
     update.remove_node(NodeId(4)).unwrap();
 }
 
@@ -201,7 +236,7 @@ fn a_move_cannot_put_two_replicas_into_maintenance() {
     assert_refused(update.begin_move(&move_request(3, 4)), "nodes 2 and 4 are both in maintenance");
     update.end_maintenance(NodeId(4)).unwrap();
     update.begin_move(&move_request(3, 4)).unwrap();
-    assert_refused(update.begin_maintenance(NodeId(4), "ada", ""), "once its move has finished");
+    assert_not_yet(update.begin_maintenance(NodeId(4), "ada", ""), "once its move has finished");
 }
 
 #[test]
@@ -222,7 +257,7 @@ fn changed_zone_and_capacity_are_stored_and_audited_once() {
 #[test]
 fn maintenance_and_decommissioning_do_not_end_each_other() {
     let mut update = cluster();
-    update.decommission(NodeId(2), "ada", "old disk").unwrap();
+    decommission(&mut update, &[2]).unwrap();
     assert_refused(update.begin_maintenance(NodeId(2), "ada", ""), "node 2 is being decommissioned");
     assert_refused(update.end_maintenance(NodeId(2)), "`baton cluster recommission 2` to return it to service");
     assert!(update.topology.operations.values().all(|operation| !operation.cancelled));
@@ -234,17 +269,12 @@ fn maintenance_and_decommissioning_do_not_end_each_other() {
 #[test]
 fn unreachable_node_can_be_removed_without_deleting_its_data() {
     let mut update = cluster();
-    for begun in update.decommission(NodeId(2), "ada", "its disk is gone").unwrap() {
+    for begun in decommission(&mut update, &[2]).unwrap() {
         assert!(update.commit_move(&begun));
     }
-    let states = |update: &TopologyUpdate| {
-        update.topology.operations.values().map(|operation| operation.state).collect::<Vec<_>>()
-    };
-    assert_eq!(states(&update), [MoveState::Deleting; 2]);
-    assert_refused(update.remove_node(NodeId(2)), "node 2 is still deleting the data of 2 replicas: wait for it");
+    assert_not_yet(update.remove_node(NodeId(2)), "node 2 has 2 operations in progress");
     update.observed.unreachable.insert(NodeId(2));
     update.remove_node(NodeId(2)).unwrap();
-    assert_eq!(states(&update), [MoveState::Done; 2]);
     assert!(!update.topology.nodes.contains_key(&NodeId(2)) && update.topology.restrictions.is_empty());
 }
 
@@ -344,7 +374,7 @@ fn plans_keep_a_pinned_leader_until_it_is_unpinned() {
     update.take_rows();
     update.pin(SHARD, None).unwrap();
     assert!(update.topology.layout().pinned.is_empty());
-    assert_eq!(update.take_rows().len(), 2, "the shard and placement rows");
+    assert_eq!(update.take_rows().len(), 1, "the placement row");
 }
 
 #[test]
@@ -355,10 +385,18 @@ fn throttle_changes_only_the_given_limits_and_a_pause_expires() {
         moves_at_once: None,
         moves_per_node: Some(3),
         snapshot_mib_per_second,
+        removal_grace_ms: patience_ms,
+        split_above_mib: patience_ms,
     };
     update.set_balancer("ada".to_owned(), throttle(Some(5_000), Some(10)));
     let balancer = update.set_balancer("ada".to_owned(), throttle(None, Some(0)));
-    let expected = BalancerSettings { patience_ms: 5_000, moves_per_node: 3, ..BalancerSettings::default() };
+    let expected = BalancerSettings {
+        patience_ms: 5_000,
+        moves_per_node: 3,
+        removal_grace_ms: Some(5_000),
+        split_above_mib: Some(5_000),
+        ..BalancerSettings::default()
+    };
     assert_eq!(balancer, expected);
     let pause = BalancerRequest::Pause { reason: "new disks".to_owned(), duration: SignedDuration::from_secs(60) };
     let balancer = update.set_balancer("ada".to_owned(), pause);
@@ -375,12 +413,15 @@ fn a_plan_is_empty_once_it_is_carried_out() {
     update.observed.unreachable.insert(NodeId(4));
     let while_unreachable = update.topology.plan_version(&plan(&update.layout()));
     update.observed.unreachable.clear();
-    assert_refused(update.apply_plan(while_unreachable, None, "ada"), "create a new plan");
-    let version = update.topology.plan_version(&plan(&update.layout()));
-    assert_eq!(update.apply_plan(version, None, "ada").unwrap().len(), 1, "one replica moves to the empty node 4");
+    let planned = plan(&update.layout());
+    let outdated = |version| Err(ClusterError::PlanOutdated { version });
+    assert_eq!(update.apply_plan(while_unreachable, &planned, "ada"), outdated(while_unreachable));
+    let version = update.topology.plan_version(&planned);
+    let started = update.apply_plan(version, &planned, "ada");
+    assert_eq!(started, Ok(OperationId(1)..OperationId(2)), "one replica moves to the empty node 4");
     assert!(plan(&update.topology.layout()).is_empty());
     update.take_rows();
-    assert_refused(update.apply_plan(version, None, "ada"), "create a new plan");
+    assert_eq!(update.apply_plan(version, &planned, "ada"), outdated(version), "format 10 cannot remember the plan");
 }
 
 #[test]
@@ -463,11 +504,11 @@ fn a_replacement_that_is_replaced_in_turn_passes_on_its_moves() {
     update.observed.unreachable.insert(NodeId(1));
     update.replace(NodeId(1), NodeId(4)).unwrap();
     assert_eq!(targets(&update), [4]);
-    update.discard_writes();
-    assert_refused(update.replace(NodeId(1), NodeId(4)), "1 operation in progress");
+    update.take_rows();
+    update.replace(NodeId(1), NodeId(4)).unwrap();
+    assert!(update.writes.is_empty(), "the move is not repeated");
 
-    let newest = NodeRecord { node: NodeId(5), ..update.topology.nodes[&NodeId(4)].clone() };
-    update.topology.nodes.insert(newest.node, newest);
+    join(&mut update, 5);
     update.observed.unreachable.insert(NodeId(4));
     for old in [4, 1] {
         update.replace(NodeId(old), NodeId(5)).unwrap();
@@ -481,25 +522,25 @@ fn a_node_that_returns_swaps_roles_with_its_replacement() {
     update.observed.unreachable = [NodeId(1)].into();
     update.replace(NodeId(1), NodeId(4)).unwrap();
     update.end_maintenance(NodeId(1)).unwrap();
-    assert_eq!(update.restriction(NodeId(1)), Some(NodeRestriction::Decommissioning));
+    assert_eq!(update.topology.restriction(NodeId(1)), Some(NodeRestriction::Decommissioning));
     update.observed.unreachable = [NodeId(4)].into();
     update.replace(NodeId(4), NodeId(1)).unwrap();
-    assert_eq!([1, 4].map(|node| update.restriction(NodeId(node))), [None, Some(NodeRestriction::Decommissioning)]);
+    assert_eq!(
+        [1, 4].map(|node| update.topology.restriction(NodeId(node))),
+        [None, Some(NodeRestriction::Decommissioning)]
+    );
 }
 
 #[test]
 fn a_plan_that_was_shown_is_applied_although_planning_again_would_differ() {
     let mut update = cluster();
-    let shown = PlacementPlan {
-        moves: vec![ReplicaMove { shard: SHARD, from: Some(NodeId(2)), to: NodeId(4) }],
-        ..PlacementPlan::default()
-    };
+    let shown = shown_plan();
     let version = update.topology.plan_version(&shown);
     update.observed.unreachable.insert(NodeId(4));
-    assert_refused(update.apply_plan(version, Some(shown.clone()), "ada"), "create a new plan");
+    assert_eq!(update.apply_plan(version, &shown, "ada"), Err(ClusterError::PlanOutdated { version }));
     update.observed.unreachable.clear();
-    assert_refused(update.apply_plan(version, None, "ada"), "create a new plan");
-    assert_eq!(update.apply_plan(version, Some(shown), "ada").unwrap().len(), 1);
+    assert_eq!(update.apply_plan(version, &plan(&update.layout()), "ada"), Err(ClusterError::PlanOutdated { version }));
+    assert_eq!(update.apply_plan(version, &shown, "ada"), Ok(OperationId(1)..OperationId(2)));
 }
 
 #[test]
@@ -509,4 +550,87 @@ fn a_restore_remembers_which_automatic_kill_switches_had_ended() {
     let backed_up = KillSwitches { cleared: [(scope, Timestamp::UNIX_EPOCH)].into(), ..KillSwitches::default() };
     update.restore_kill_switches(backed_up.clone(), Timestamp::UNIX_EPOCH);
     assert_eq!(update.topology.kill_switches, backed_up);
+}
+
+#[test]
+fn only_a_change_of_the_layout_invalidates_a_plan() {
+    let check = |what: &str, change: fn(&mut TopologyUpdate), stays_valid: bool| {
+        let mut update = cluster();
+        let version = update.topology.plan_version(&shown_plan());
+        change(&mut update);
+        assert!(!update.take_rows().is_empty(), "{what} is stored");
+        let refusal = update.apply_plan(version, &shown_plan(), "ada").err();
+        assert_eq!(refusal, (!stays_valid).then_some(ClusterError::PlanOutdated { version }), "{what}");
+    };
+    let kill_switch = |update: &mut TopologyUpdate| {
+        let pause = SendingPause { by: "ada".parse().unwrap(), reason: String::new(), since: update.at, until: None };
+        let scope = KillSwitchScope::Delivery { journey: "receipt".parse().unwrap(), provider: None };
+        update.set_kill_switch(&scope, Some(pause), update.at);
+    };
+    let throttle = |update: &mut TopologyUpdate| {
+        let request = BalancerRequest::Throttle {
+            patience_ms: None,
+            moves_at_once: Some(1),
+            moves_per_node: None,
+            snapshot_mib_per_second: None,
+            removal_grace_ms: None,
+            split_above_mib: None,
+        };
+        update.set_balancer("ada".to_owned(), request);
+    };
+    check("a kill switch", kill_switch, true);
+    check("a throttle", throttle, true);
+    check("maintenance", |update| update.begin_maintenance(NodeId(1), "ada", "").unwrap(), false);
+    check("a pin", |update| update.pin(SHARD, Some(NodeId(1))).unwrap(), false);
+    check("another leader", |update| update.choose_leader(SHARD, NodeId(3)).unwrap(), false);
+    check("a move", |update| drop(update.begin_move(&move_request(1, 4))), false);
+}
+
+#[test]
+fn a_decommission_starts_only_its_own_moves_and_none_between_its_nodes() {
+    for (nodes, expected) in [(&[1][..], &[1][..]), (&[1, 4], &[1, 4]), (&[1, 5, 6], &[1])] {
+        let mut update = cluster();
+        // The balancer would also fill these.
+        (5..=7).for_each(|node| join(&mut update, node));
+        let moves = decommission(&mut update, nodes).unwrap();
+        assert_eq!(moves.iter().map(|operation| operation.from.unwrap().node.0).collect::<Vec<_>>(), expected);
+        assert!(moves.iter().all(|operation| !nodes.contains(&operation.to.node.0)), "{moves:?}");
+        assert!(update.topology.operations.values().eq(&moves), "{nodes:?}");
+    }
+}
+
+#[test]
+fn a_repair_is_done_when_its_membership_change_commits() {
+    for (unreachable, expected) in [(1, MoveState::Done), (2, MoveState::Deleting)] {
+        let mut update = cluster();
+        update.observed.unreachable.insert(NodeId(unreachable));
+        let begun = update.begin_move(&move_request(1, 4)).unwrap();
+        assert!(update.commit_move(&begun));
+        assert_eq!(update.topology.operations[&begun.id].state, expected, "node {unreachable} is unreachable");
+    }
+}
+
+#[test]
+fn a_zone_is_given_up_only_by_a_forced_move() {
+    let mut update = cluster();
+    for (node, zone) in update.topology.nodes.values_mut().zip(["a", "b", "c", "a"]) {
+        zone.clone_into(&mut node.zone);
+    }
+    update.take_rows();
+    assert_refused(decommission(&mut update, &[2]), "shards would span 2 failure zones instead of 3");
+    update.discard_writes();
+    assert!(update.topology.restrictions.is_empty());
+    assert_refused(update.begin_move(&move_request(2, 4)), "two replicas in failure zone `a`");
+    update.begin_move(&MoveRequest { is_forced: true, ..move_request(2, 4) }).unwrap();
+}
+
+#[test]
+fn a_rebuild_of_the_system_group_removes_nodes_with_replicas_and_holds_messages() {
+    let mut update = cluster();
+    update.record_system_rebuild(SystemRebuildRecord { lost_nodes: vec![NodeId(1)], ..Default::default() }).unwrap();
+    assert!(update.topology.was_removed(NodeId(1)) && update.topology.holds_messages());
+    update.continue_evacuation("balancer").unwrap();
+    assert_eq!(update.topology.layout().shards[&SHARD], [4, 2, 3].map(NodeId));
+    update.release_system_rebuild();
+    assert!(!update.topology.holds_messages());
 }

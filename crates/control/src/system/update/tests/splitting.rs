@@ -41,7 +41,7 @@ fn a_repair_ends_a_split_and_those_of_its_children_but_a_manual_move_is_refused(
     }
     advance(&mut update, 1, SplitState::Copying).unwrap();
     assert!(advance(&mut update, 2, SplitState::Copying).is_err());
-    assert!(update.begin_move(&move_request(1, 4)).unwrap_err().to_string().contains("is being split"));
+    assert_already_started(update.begin_move(&move_request(1, 4)), "is being split");
     let child = update.topology.replica_on(ShardId(2), NodeId(2)).unwrap();
     update.balance(&[NodeId(1)].into(), PlanScope::Urgent, "balancer").unwrap();
     assert_eq!(split_states(&update), ["failed", "pending", "failed"]);
@@ -55,9 +55,21 @@ fn a_split_that_may_be_sealed_cannot_be_cancelled_and_passes_on_its_pin() {
     advance(&mut update, 1, SplitState::Copying).unwrap();
     update.pin(SHARD, Some(NodeId(3))).unwrap();
     advance(&mut update, 1, SplitState::Sealing).unwrap();
-    assert!(update.cancel_split(OperationId(1)).is_err());
+    assert_already_started(update.cancel_split(OperationId(1)), "may already be sealed");
     advance(&mut update, 1, SplitState::Done).unwrap();
     let layout = update.topology.layout();
     assert_eq!(layout.pinned, [(ShardId(2), NodeId(3)), (ShardId(3), NodeId(3))].into());
     assert_eq!(layout.shards[&ShardId(3)][0], NodeId(3));
+}
+
+#[test]
+fn a_decommission_moves_the_replicas_of_a_sealing_shard_after_its_split() {
+    let mut update = splittable_cluster();
+    update.request_splits(SplitTarget::Shard(SHARD), "ada").unwrap();
+    advance(&mut update, 1, SplitState::Copying).unwrap();
+    advance(&mut update, 1, SplitState::Sealing).unwrap();
+    assert_eq!(decommission(&mut update, &[1]), Ok(Vec::new()));
+    advance(&mut update, 1, SplitState::Done).unwrap();
+    update.continue_evacuation("balancer").unwrap();
+    assert_eq!(update.topology.operations.values().map(|operation| operation.shard.0).collect::<Vec<_>>(), [2, 3]);
 }
