@@ -13,4 +13,5 @@ mod replaced_tail;
 mod scans;
 mod snapshot_link;
 mod snapshots;
+mod takeover;
 mod three_nodes;
