@@ -4,7 +4,7 @@
 mod bootstrap;
 mod errors;
 mod events;
-mod fake_access;
+pub(crate) mod fake_access;
 pub(crate) mod fake_cluster;
 pub(crate) mod fake_node;
 mod fake_services;

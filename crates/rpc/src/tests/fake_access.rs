@@ -10,7 +10,10 @@ use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
 use crate::server::ServerOptions;
 
 /// Admits every call as anonymous, without a rate limit.
-pub(super) struct AllowAll;
+pub(crate) struct AllowAll;
+
+/// The only node that [`AllowAll`] lists as removed.
+pub(super) const REFUSED_NODE: NodeId = NodeId(6);
 
 pub(super) fn server_options() -> ServerOptions {
     let gatekeeper = Arc::new(AllowAll);
@@ -49,7 +52,7 @@ impl Gatekeeper for AllowAll {
         false
     }
 
-    fn node(&self, _: NodeId) -> NodeListing {
-        NodeListing::Unknown
+    fn node(&self, node: NodeId) -> NodeListing {
+        if node == REFUSED_NODE { NodeListing::Removed } else { NodeListing::Unknown }
     }
 }

@@ -205,6 +205,7 @@ service! {
     audit(peer::SupportAction) -> peer::AuditResponse;
     record(peer::RecordRequest) -> peer::RecordResponse;
     change_address(peer::ChangeAddressRequest) -> peer::ChangeAddressResponse;
+    take_over(peer::TakeOverRequest) -> peer::TakeOverResponse;
     send_test(peer::TestMessage) -> pb::SendTestResponse;
 }
 

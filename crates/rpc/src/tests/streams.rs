@@ -195,3 +195,15 @@ async fn shutdown_ends_open_streams() {
     let ended = tokio::time::timeout(Duration::from_secs(5), server).await;
     ended.expect("the open stream does not delay shutdown").unwrap().unwrap();
 }
+
+#[tokio::test]
+async fn a_stream_returns_the_memory_of_each_acknowledged_request() {
+    let fixture = Fixture::start().await;
+    let mut client = StreamClient::open(&fixture).await;
+    // Together these requests exceed the port's budget. Their events are rejected for their size, which is quick.
+    for number in 0..20 {
+        let large = Event { properties_json: " ".repeat(3 << 20), ..event("a", &format!("m{number}"), "buy") };
+        client.send(Vec::new());
+        assert_eq!(client.send_and_wait(vec![large]).await.len(), 1);
+    }
+}

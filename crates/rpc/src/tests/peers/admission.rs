@@ -19,6 +19,7 @@ use super::{CLUSTER, PeerFixture, channels};
 use crate::peer::clock::read_clock;
 use crate::peer::transport::PeerTransport;
 use crate::peer::{PeerChannels, PeerIdentity};
+use crate::tests::fake_access::REFUSED_NODE;
 use crate::tests::fake_cluster::REMOVED_NODE;
 
 const OTHER_CLUSTER: ClusterId = ClusterId(0xffff);
@@ -49,6 +50,15 @@ async fn a_removed_node_learns_of_its_removal() {
         let clock = read_clock(&peers, NodeId(1), &fixture.address.to_string(), Duration::from_secs(10)).await.unwrap();
         assert_eq!(clock.removed, removed, "{node}");
     }
+}
+
+#[tokio::test]
+async fn a_removed_node_is_refused_even_without_tls() {
+    let fixture = PeerFixture::start();
+    let peers = PeerChannels::new(PeerIdentity { cluster: CLUSTER, node: REFUSED_NODE }, BTreeMap::new(), None);
+    let clock = read_clock(&peers, NodeId(1), &fixture.address.to_string(), Duration::from_secs(10)).await;
+    assert!(clock.unwrap_err().removed);
+    assert!(PeerTransport::new(peers).open(&fixture.member()).await.is_err(), "Raft is refused as well");
 }
 
 #[tokio::test]
