@@ -12,6 +12,7 @@ mod erasures;
 mod fan_outs;
 mod feed;
 mod golden;
+mod lifecycle;
 mod merges;
 mod messages;
 mod origins;

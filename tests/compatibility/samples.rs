@@ -546,6 +546,7 @@ pub fn move_in_progress() -> (PlacementRecord, MoveOperation, NodeRestrictionRec
         last_operation: 7,
         moved: vec![ShardId(0), ShardId(299)],
         pins: vec![LeaderPin { shard: ShardId(1), node: NodeId(2) }],
+        ..PlacementRecord::default()
     };
     let seat = |replica, node| ReplicaLocation { replica: ReplicaId(replica), node: NodeId(node) };
     let operation = MoveOperation {
@@ -585,6 +586,7 @@ pub fn admin_records() -> (BalancerSettings, AuditRecord) {
         moves_at_once: 2,
         moves_per_node: 1,
         snapshot_mib_per_second: Some(10),
+        ..BalancerSettings::default()
     };
     let change = AuditChange { what: "node 1".to_owned(), before: "serves".to_owned(), after: String::new() };
     let entry = AuditRecord {

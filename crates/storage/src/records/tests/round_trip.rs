@@ -26,7 +26,8 @@ use crate::records::event_pages::EventPage;
 use crate::records::history::{InputSummary, summarise_input};
 use crate::records::layout::{Layout, decode_row, encode_row};
 use crate::records::outbox::OutboxRow;
-use crate::records::placement::{NodeRestrictionRecord, PlacementRecord};
+use crate::records::placement::{AppliedPlan, NodeRestrictionRecord, PlacementRecord};
+use crate::records::rebuilds::SystemRebuildRecord;
 use crate::records::suppression_list::SuppressionChange;
 
 const VERSION: u8 = 1;
@@ -53,6 +54,8 @@ proptest! {
         check::<ClusterRecord>(&choices, flip);
         check::<NodeRecord>(&choices, flip);
         check::<PlacementRecord>(&choices, flip);
+        check::<AppliedPlan>(&choices, flip);
+        check::<SystemRebuildRecord>(&choices, flip);
         check::<MoveOperation>(&choices, flip);
         check::<NodeRestrictionRecord>(&choices, flip);
         check::<BalancerSettings>(&choices, flip);
