@@ -2,6 +2,7 @@
 //!
 //! A failing test keeps its node's directory (configuration, data, log and delivered messages), and prints the path.
 
+mod admin_api;
 mod any_node;
 mod approval;
 mod attempts;

@@ -57,13 +57,7 @@ async fn lists_counts_and_backups_are_complete_after_splits() {
     .await;
     assert_eq!(shard_ids(&shop).await, [4, 5, 6, 7, 8, 9, 10]);
     assert!(shop.operator.run("cluster audit").await.contains("shard 0 into shards 3 and 4"));
-    assert!(
-        shop.operator
-            .try_run("cluster split 0")
-            .await
-            .unwrap_err()
-            .contains("shard 0 was already split into shards 3 and 4")
-    );
+    assert!(shop.operator.run("cluster split 0").await.contains("an earlier request has done this"));
 
     let mut ids = Vec::new();
     loop {
@@ -112,6 +106,10 @@ async fn a_throttled_split_can_be_cancelled_and_continues_after_a_crash() {
     };
     shop.operator.run("cluster split 1").await;
     until_copying(&shop).await;
+    let request = json!({"shard": 1, "to": 1, "by": "ada"}).to_string();
+    let refused = shop.operator.post("/baton.admin.v1.ClusterService/MoveReplica", &request).await.json();
+    let already_started = (&json!(tonic::Code::AlreadyExists as i32), &json!("ALREADY_STARTED"));
+    assert_eq!((&refused["code"], &refused["details"][0]["reason"]), already_started);
     assert!(shop.operator.run("cluster cancel 1").await.contains("cancelled"));
     shop.operator.run("cluster split 1").await;
     until_copying(&shop).await;

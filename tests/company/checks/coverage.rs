@@ -11,8 +11,8 @@ use crate::company::{CallCounts, Company};
 const ABSENT: [(&str, &[&str]); 4] = [
     ("it is served before the node has metrics", &["ClusterService/Init"]),
     (
-        "it follows the loss of two replicas of a shard, which is a restore in a cluster of three nodes",
-        &["ClusterService/RebuildShard", "ClusterService/ReleaseShard"],
+        "it follows the loss of two of the three nodes, and the company restores its archive instead",
+        &["ClusterService/RebuildShard", "ClusterService/RebuildSystem", "ClusterService/ReleaseShard"],
     ),
     (
         "it moves replicas, and each of the three nodes already has all of them",

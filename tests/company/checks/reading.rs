@@ -3,6 +3,8 @@
 use std::process::Stdio;
 
 use baton_ctl::Verb;
+use baton_wire::pb::admin::v1::WatchClusterRequest;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::feed_service_client::FeedServiceClient;
 use clap::Subcommand as _;
@@ -80,6 +82,7 @@ const LISTINGS: &[&str] = &[
 pub(crate) async fn call_every_method_and_tool(company: &Company) {
     for (method, request) in [
         ("ClusterService/GetDiagnostics", json!({})),
+        ("ClusterService/GetHealth", json!({})),
         ("CustomerService/Search", json!({"text": "example"})),
         ("DefinitionService/PreviewTemplate", json!({"customer_id": "ben", "template": "news"})),
         ("DraftService/Get", json!({"name": "Broadcast/april"})),
@@ -113,6 +116,9 @@ pub(crate) async fn call_every_method_and_tool(company: &Company) {
     let follow = pb::ReadFeedRequest { consumer: "warehouse".to_owned(), ..Default::default() };
     let mut batches = FeedServiceClient::new(company.channel.clone()).follow(follow).await.unwrap().into_inner();
     assert!(batches.message().await.unwrap().is_some());
+    let mut cluster = ClusterServiceClient::new(company.channel.clone());
+    let mut updates = cluster.watch_cluster(WatchClusterRequest {}).await.unwrap().into_inner();
+    assert_eq!(updates.message().await.unwrap().unwrap().nodes.len(), company.cluster.nodes().len());
     call_every_tool(company).await;
 }
 
