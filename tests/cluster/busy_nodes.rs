@@ -23,7 +23,7 @@ async fn long_sweep_of_a_skew_that_the_balancer_evens_out() {
     let (_, busy) = fixture.wait_for_agreed_leaders().await.busiest();
     let began = Instant::now();
     let mut seconds = interval(Duration::from_secs(1));
-    while logged(&fixture.cluster, "the balancer started moving replicas").is_empty() {
+    while logged(&fixture.cluster, "the balancer started operations").is_empty() {
         assert!(began.elapsed() < LOAD_MAX, "{}", operator.run("cluster plan").await);
         seconds.tick().await;
         let shards = (0..SHARDS).flat_map(|shard| vec![shard; if busy.contains(&shard) { 120 } else { 30 }]);

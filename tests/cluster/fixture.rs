@@ -1,6 +1,7 @@
 //! The fixture for fault injection: three nodes that are linked through relays, and a webhook receiver.
 
 mod leaders;
+mod mail;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -15,9 +16,10 @@ use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::binary::baton;
+use tests::caller::TestCaller;
 use tests::enrolments::{self, TEMPLATE};
 use tests::events::identify;
-use tests::waiting::eventually;
+use tests::waiting::{eventually, eventually_within};
 use tokio::sync::{Mutex, MutexGuard};
 use toml::Table;
 
@@ -25,6 +27,7 @@ use crate::checker::{ConsistencyChecker, PhaseReport};
 use crate::load::BackgroundLoad;
 use crate::replicas::ReplicaComparison;
 pub(crate) use leaders::ObservedLeaders;
+pub(crate) use mail::MailRelay;
 
 /// Two per node, and few enough to check quickly.
 pub(crate) const SHARDS: u32 = 6;
@@ -41,6 +44,9 @@ const CALL_MAX: Duration = Duration::from_secs(3);
 
 /// The time for all nodes to become ready, including a restart and catching up.
 pub(crate) const READY_MAX: Duration = Duration::from_secs(40);
+
+/// How long the cluster may take for all its moves and splits, under load on a busy machine.
+pub(crate) const SETTLED_MAX: Duration = Duration::from_mins(5);
 
 /// Between two checkpoints: they happen often enough to be interrupted.
 pub(crate) const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
@@ -60,6 +66,8 @@ pub(crate) struct ClusterFixture {
     pub(crate) cluster: LocalCluster,
     pub(crate) webhook: HttpSink,
     pub(crate) client: Client,
+    /// Into how many equal ranges a probe divides the slots. A test whose shards split needs more than [`SHARDS`].
+    pub(crate) probed_ranges: u32,
     checker: ConsistencyChecker,
     probes: usize,
     _lock: MutexGuard<'static, ()>,
@@ -83,8 +91,15 @@ impl ClusterFixture {
         change(&mut config);
         let cluster = LocalCluster::start(config).await.unwrap();
         let client = Client::connect(ClientConfig::to(cluster.endpoints())).unwrap();
-        let mut fixture =
-            Self { cluster, webhook: hook, client, checker: ConsistencyChecker::default(), probes: 0, _lock: turn };
+        let mut fixture = Self {
+            cluster,
+            webhook: hook,
+            client,
+            probed_ranges: SHARDS,
+            checker: ConsistencyChecker::default(),
+            probes: 0,
+            _lock: turn,
+        };
         fixture.wait_for_even_leadership().await;
         let text = [TEMPLATE.to_owned(), enrolments::documents(CHANNEL, "webhook", EVENT)].concat();
         fixture.publish("test.yaml", text).await;
@@ -143,6 +158,44 @@ impl ClusterFixture {
         replicas
     }
 
+    /// The numbers of the nodes that run.
+    pub(crate) fn running(&mut self) -> Vec<usize> {
+        self.cluster.nodes_mut().iter_mut().filter_map(|node| node.is_running().then(|| node.number())).collect()
+    }
+
+    /// Runs commands through any of these nodes.
+    pub(crate) fn operator(&self, numbers: &[usize]) -> TestCaller {
+        TestCaller::new(Vec::from_iter(numbers.iter().map(|number| self.cluster.node(*number).endpoint())).join(","))
+    }
+
+    /// The cluster as any node sees it.
+    pub(crate) async fn view(&self) -> admin::Cluster {
+        let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
+        self.client.ask(admin::GetClusterRequest {}, call).await.unwrap()
+    }
+
+    /// Returns the operations that have not ended, or `None` if no controller responds.
+    pub(crate) async fn open_operations(&self) -> Option<Vec<admin::Operation>> {
+        let call = async |node: baton_client::Node, request| node.cluster().list_operations(request).await;
+        let mut operations = self.client.ask(admin::ListOperationsRequest {}, call).await.ok()?.operations;
+        operations.retain(|operation| !["done", "failed", "cancelled"].contains(&operation.state.as_str()));
+        Some(operations)
+    }
+
+    /// Waits until the nodes that run are the only members, and no move or split is running or planned.
+    pub(crate) async fn wait_until_settled(&mut self) -> admin::Cluster {
+        let running = self.running().len();
+        eventually_within(SETTLED_MAX, &format!("{running} nodes have nothing left to move or split"), async || {
+            let view = self.view().await;
+            (view.nodes.len() == running && view.nodes.iter().all(|node| node.ready)).then_some(())?;
+            let call = async |node: baton_client::Node, request| node.cluster().plan_rebalance(request).await;
+            let plan = self.client.ask(admin::PlanRebalanceRequest::default(), call).await.ok()?;
+            (plan.moves.is_empty() && plan.split.is_none() && self.open_operations().await?.is_empty()).then_some(())
+        })
+        .await;
+        self.view().await
+    }
+
     /// Waits until every node that runs sees the same leader of every shard.
     pub(crate) async fn wait_for_agreed_leaders(&mut self) -> ObservedLeaders {
         leaders::agreed(self.cluster.nodes_mut()).await
@@ -156,9 +209,7 @@ impl ClusterFixture {
             let before = spread;
             let improved = eventually("nodes lead more evenly", async || {
                 let leaders = self.wait_for_agreed_leaders().await;
-                let running =
-                    self.cluster.nodes_mut().iter_mut().filter_map(|node| node.is_running().then(|| node.number()));
-                let counts: Vec<_> = running.map(|node| leaders.count_for(node)).collect();
+                let counts: Vec<_> = self.running().into_iter().map(|node| leaders.count_for(node)).collect();
                 Some(counts.iter().max()? - counts.iter().min()?)
                     .filter(|now| before.is_none_or(|before| *now < before))
             });
@@ -179,25 +230,38 @@ impl ClusterFixture {
 
     /// Asserts that every shard accepts a write in time.
     pub(crate) async fn assert_all_shards_writable(&mut self, within: Duration) {
-        let probe = |shard| identify(&self.new_customer_on(shard), "probe", &json!({"probe": true}));
-        let probes: Vec<pb::Event> = (0..SHARDS).map(probe).collect();
+        let ranges = self.probed_ranges;
+        let probe = |range| {
+            let customer = self.new_customer(|slot| slot.initial_shard(ranges).0 == range);
+            identify(&customer, "probe", &json!({"probe": true}))
+        };
+        let probes: Vec<pb::Event> = (0..ranges).map(probe).collect();
         let endpoints = self.cluster.endpoints();
         let config = ClientConfig { give_up_after: within, call_wait_max: CALL_MAX, ..ClientConfig::to(endpoints) };
         let answers = Client::connect(config).unwrap().ingest(probes).await;
-        for (shard, answer) in answers.iter().enumerate() {
+        for (range, answer) in answers.iter().enumerate() {
             assert!(
                 matches!(answer, Answer::Accepted(_) | Answer::Duplicate),
-                "shard {shard} after {within:?}: {answer:?}"
+                "range {range} of {ranges} after {within:?}: {answer:?}"
             );
         }
     }
 
     /// A new customer of that shard.
     pub(crate) fn new_customer_on(&mut self, shard: u32) -> String {
+        self.new_customer(|slot| slot.initial_shard(SHARDS).0 == shard)
+    }
+
+    /// A new customer of a shard that a node has described.
+    pub(crate) fn new_customer_in(&mut self, shard: &admin::Shard) -> String {
+        self.new_customer(|slot| (shard.first_slot..shard.first_slot + shard.slot_count).contains(&slot.0.into()))
+    }
+
+    fn new_customer(&mut self, fits: impl Fn(Slot) -> bool) -> String {
         loop {
             self.probes += 1;
             let customer = format!("probe-{}", self.probes);
-            if shard_of(&customer) == shard {
+            if fits(slot_of(&customer)) {
                 return customer;
             }
         }
@@ -234,7 +298,11 @@ pub(crate) fn is_full_run() -> bool {
 
 /// The shard of a customer.
 pub(crate) fn shard_of(customer: &str) -> u32 {
-    Slot::for_customer(WorkspaceId(0), &CustomerId::new(customer).unwrap()).initial_shard(SHARDS).0
+    slot_of(customer).initial_shard(SHARDS).0
+}
+
+fn slot_of(customer: &str) -> Slot {
+    Slot::for_customer(WorkspaceId(0), &CustomerId::new(customer).unwrap())
 }
 
 /// The nodes' setting for minimum free disk space.

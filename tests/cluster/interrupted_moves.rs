@@ -127,7 +127,7 @@ impl MoveScenario {
             (found.leader != 0 && found.replicas.contains(&found.leader)).then_some((found.leader, free.id))
         })
         .await;
-        let request = admin::MoveReplicaRequest { shard, from, to, by: "a test".to_owned() };
+        let request = admin::MoveReplicaRequest { shard, from, to, by: "a test".to_owned(), force: false };
         let call = async |node: baton_client::Node, request| node.cluster().move_replica(request).await;
         let id = self.fixture.client.ask(request, call).await.unwrap().id;
         match state {

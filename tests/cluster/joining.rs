@@ -108,9 +108,8 @@ async fn a_node_is_not_removed_before_its_successor_has_the_suppression_list() {
     first.run(&format!("suppression import {}", list.path().display())).await;
     first.run("cluster throttle --snapshot-mib-per-second 1").await;
     cluster.node_mut(2).start().unwrap();
-    for step in ["decommission 1 --wait=60s", "remove 1"] {
-        eventually(step, async || first.try_run(&format!("cluster {step}")).await.ok()).await;
-    }
+    eventually("node 2 has joined", async || first.try_run("cluster decommission 1").await.ok()).await;
+    second.run("cluster decommission 1 --wait=90s").await;
     cluster.node_mut(1).stop().await.unwrap();
     let listed =
         eventually("the list answers", async || second.try_run("suppression list reader19999@example.org").await.ok());

@@ -4,18 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use baton_wire::pb::admin::v1 as admin;
-use baton_wire::pb::v1 as pb;
-use baton_wire::pb::v1::event_result::Result as EventResult;
-use baton_wire::pb::v1::event_service_client::EventServiceClient;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tests::caller::TestCaller;
-use tests::events::identify;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
-use tonic::transport::Endpoint;
 
 use crate::fixture::{ClusterFixture, READY_MAX};
-use crate::quorum::wait_until_unready;
+use crate::lifecycle::assert_removed;
+use crate::replacement::number_of;
 
 /// One more than a shard has replicas.
 const NODES: usize = 4;
@@ -29,12 +25,15 @@ const KILL_PAUSE: Duration = Duration::from_secs(2);
 #[tokio::test(flavor = "multi_thread")]
 async fn manual_and_automatic_moves_survive_node_failures_under_load() {
     let mut fixture = ClusterFixture::start_with(|config| config.nodes = NODES).await;
-    let left = fixture
-        .phase("decommission", async |fixture| {
-            empty_a_node(fixture).await;
-        })
-        .await;
+    let mut number = 0;
+    let decommission = async |fixture: &mut ClusterFixture| {
+        number = remove_newest_node(fixture).await;
+        fixture.cluster.node_mut(number).stop().await.unwrap();
+    };
+    let left = fixture.phase("decommission", decommission).await;
     assert!(left.failures.is_empty(), "calls failed: {:?}", left.failures);
+    fixture.cluster.replace_disk(number).await.unwrap();
+    fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
     fixture.phase("rebalance while nodes die", refill_while_killing_nodes).await;
     fixture.phase("a node is lost for a while", expect_automatic_moves).await;
     fixture.finish().await;
@@ -82,56 +81,39 @@ async fn nodes_join(fixture: &mut ClusterFixture) {
 /// Removes the two newest nodes in turn.
 async fn nodes_leave(fixture: &mut ClusterFixture) {
     for number in [5, 4] {
-        let node = empty_a_node(fixture).await;
         // The second node is down, and learns of its removal when it returns.
         let is_away = number == 4;
         if is_away {
             fixture.cluster.node_mut(number).stop().await.unwrap();
         }
-        let request = admin::RemoveNodeRequest { node, by: "a test".to_owned() };
-        let call = async |node: baton_client::Node, request| node.cluster().remove_node(request).await;
-        fixture.client.ask(request, call).await.unwrap();
-        if is_away {
-            fixture.cluster.node_mut(number).start().unwrap();
-        }
-        wait_until_unready(&fixture.cluster, number, &["removed from the cluster"]).await;
-        refuses_events(fixture, number).await;
+        assert_eq!(remove_newest_node(fixture).await, number);
+        fixture.cluster.node_mut(number).start().unwrap();
+        assert_removed(&fixture.cluster, number).await;
         fixture.cluster.node_mut(number).stop().await.unwrap();
+        if is_away {
+            fixture.cluster.destroy(number).await.unwrap();
+        }
     }
-    eventually("three nodes are listed", async || (cluster(fixture).await.nodes.len() == 3).then_some(())).await;
+    eventually("three nodes are listed", async || (fixture.view().await.nodes.len() == 3).then_some(())).await;
     replicas_become_even(fixture, 3).await;
 }
 
-/// Asserts that the node neither accepts nor forwards events.
-async fn refuses_events(fixture: &ClusterFixture, number: usize) {
-    let channel = Endpoint::from_shared(fixture.cluster.node(number).endpoint()).unwrap().connect_lazy();
-    let events = vec![identify("ada", "to-a-removed-node", &json!({}))];
-    let answer = EventServiceClient::new(channel)
-        .ingest(pb::IngestRequest { workspace: 0, store_if_parked: false, events })
-        .await
-        .unwrap();
-    let result = answer.into_inner().results.remove(0).result;
-    assert!(matches!(&result, Some(EventResult::Retry(retry)) if retry.reason == "no_leader"), "{result:?}");
-}
-
-/// Moves all replicas off the newest node that has any.
-async fn empty_a_node(fixture: &mut ClusterFixture) -> u64 {
+/// Decommissions the newest node, waits until the cluster has removed it, and returns its number.
+async fn remove_newest_node(fixture: &mut ClusterFixture) -> usize {
     let node = replicas(fixture).await.into_keys().max().unwrap();
+    let number = number_of(&fixture.cluster, &fixture.view().await, node);
     let request = admin::DecommissionRequest { node, by: "a test".to_owned(), ..Default::default() };
     let call = async |node: baton_client::Node, request| node.cluster().decommission(request).await;
     let begun = fixture.client.ask(request, call).await.unwrap().operations;
     assert!(!begun.is_empty(), "node {node} had replicas");
     wait_until_all_are_done(fixture).await;
+    let is_removed = async || fixture.view().await.nodes.iter().all(|other| other.id != node).then_some(());
+    eventually("the empty node is removed", is_removed).await;
     assert_eq!(replicas(fixture).await.get(&node), None, "nothing is left on node {node}");
-    node
+    number
 }
 
 async fn refill_while_killing_nodes(fixture: &mut ClusterFixture) {
-    let full = replicas(fixture).await;
-    let node = (1..=NODES as u64).find(|node| !full.contains_key(node)).unwrap();
-    let request = admin::RecommissionRequest { node, by: "a test".to_owned() };
-    let call = async |node: baton_client::Node, request| node.cluster().recommission(request).await;
-    fixture.client.ask(request, call).await.unwrap();
     let moves = apply_plan(fixture).await;
 
     let began = Instant::now();
@@ -159,7 +141,7 @@ async fn expect_automatic_moves(fixture: &mut ClusterFixture) {
     fixture.client.ask(request, call).await.unwrap();
     let number = 2;
     let address = fixture.cluster.node(number).grpc().to_string();
-    let lost = cluster(fixture).await.nodes.into_iter().find(|node| node.address == address).unwrap().id;
+    let lost = fixture.view().await.nodes.into_iter().find(|node| node.address == address).unwrap().id;
     fixture.cluster.node_mut(number).kill().await.unwrap();
     let began = Instant::now();
     while replicas(fixture).await.contains_key(&lost) {
@@ -198,17 +180,12 @@ fn are_even(counts: &BTreeMap<u64, usize>, nodes: usize) -> bool {
 
 /// How many replicas each node has that has any.
 async fn replicas(fixture: &ClusterFixture) -> BTreeMap<u64, usize> {
-    let cluster = cluster(fixture).await;
+    let cluster = fixture.view().await;
     let mut counts = BTreeMap::new();
     for node in cluster.shards.iter().flat_map(|shard| &shard.replicas) {
         *counts.entry(*node).or_default() += 1;
     }
     counts
-}
-
-async fn cluster(fixture: &ClusterFixture) -> admin::Cluster {
-    let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
-    fixture.client.ask(admin::GetClusterRequest {}, call).await.unwrap()
 }
 
 /// Starts the rebalancing plan, and returns the number of moves.

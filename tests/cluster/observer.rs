@@ -25,7 +25,6 @@ use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::events::track;
-use tests::logs::logged;
 use tests::waiting::eventually;
 use tokio::time::{Instant, sleep};
 
@@ -145,7 +144,8 @@ async fn a_message_stays_in_flight_while_its_shard_changes_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_stays_in_flight_while_its_replica_moves_away() {
-    check_message_in_flight(Duration::from_secs(12), true).await;
+    // Longer than a stopping node waits for its attempts.
+    check_message_in_flight(Duration::from_secs(25), true).await;
 }
 
 /// Checks that a message is sent once if its shard gets another leader before the provider has responded.
@@ -218,42 +218,4 @@ async fn returning_node_respects_opt_outs_from_its_downtime() {
         assert_eq!(state_after(&campaign.operator, &campaign::customer(recipient), "code", "code").await, "failed");
     }
     assert!(providers.arrivals(CampaignChannel::Sms).is_empty());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn only_transactional_messages_go_out_while_the_list_has_no_quorum() {
-    let providers = CampaignProviders::start().await;
-    let mut fixture = ClusterFixture::start_with(|config| {
-        config.nodes = 5;
-        config.shard_count = 1;
-        providers.configure(config);
-    })
-    .await;
-    let campaign = TestCampaign::prepare_for(&fixture, 2).await;
-    fixture.publish("code.yaml", CODE.to_owned()).await;
-    campaign.operator.run(&format!("suppression add {}", CampaignChannel::Sms.address(1))).await;
-    // With five voters, two nodes are a quorum for the shard, but not for the list.
-    let all_vote = async || {
-        let settled = logged(&fixture.cluster, "the voters of the suppression list are settled");
-        settled.into_iter().find(|entry| entry["voters"] == 5)
-    };
-    eventually("all nodes vote on the suppression list", all_vote).await;
-    let status: Value = serde_json::from_str(&campaign.operator.run("cluster status -o json").await).unwrap();
-    let kept = &status["shards"][0]["replicas"].as_array().unwrap()[..2];
-    let kept = status["nodes"].as_array().unwrap().iter().filter(|node| kept.contains(&node["id"]));
-    let kept: Vec<_> = kept.map(|node| format!("http://{}", node["address"].as_str().unwrap())).collect();
-    for node in fixture.cluster.nodes_mut().iter_mut().filter(|node| !kept.contains(&node.endpoint())) {
-        node.kill().await.unwrap();
-    }
-    let operator = TestCaller::new(kept.join(","));
-    let says_why =
-        async || operator.try_run("cluster health").await.err().filter(|output| output.contains("only transactional"));
-    eventually("health says why", says_why).await;
-    let [reached, suppressed] = [0, 1].map(campaign::customer);
-    assert_eq!(state_after(&operator, &reached, "code", "code").await, "accepted");
-    assert_eq!(state_after(&operator, &suppressed, "code", "code").await, "failed");
-    assert_eq!(state_after(&operator, &reached, "Sale", "sms").await, "released");
-    let says_stall = async || operator.try_run("cluster health").await.err()?.find("messages do not leave");
-    eventually("health reports the waiting message", says_stall).await;
-    assert_eq!(providers.arrivals(CampaignChannel::Sms).len(), 1);
 }

@@ -15,7 +15,7 @@ const BALLAST_MIB: usize = 14;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_restart_by_readiness_keeps_every_quorum_under_load() {
     let mut fixture = ClusterFixture::start_with(need_slow_snapshots).await;
-    add_ballast(&mut fixture).await;
+    add_ballast(&mut fixture, BALLAST_MIB).await;
     fixture
         .phase("rolling restart", async |fixture| {
             for number in 1..=3 {
@@ -57,7 +57,7 @@ async fn no_replica_moves_to_a_disk_that_has_filled_since_the_plan() {
     .await;
     eventually("nothing would move", async || (!has_moves(&plan().await)).then_some(())).await;
     let refusal = operator.try_run(&format!("cluster apply-plan --version {}", shown["version"])).await.unwrap_err();
-    assert!(refusal.contains("CLUSTER_STATE"), "{refusal}");
+    assert!(refusal.contains("PLAN_OUTDATED"), "{refusal}");
     eventually("a move is refused", async || {
         operator.try_run("cluster move 0 --from 1 --to 4").await.unwrap_err().find("too little disk space")
     })
@@ -70,9 +70,10 @@ fn need_slow_snapshots(config: &mut LocalClusterConfig) {
     settings.extend("raft.snapshot_mib_per_second = 1".parse::<toml::Table>().unwrap());
 }
 
-async fn add_ballast(fixture: &mut ClusterFixture) {
+/// Adds events that hardly compress to shard 0.
+pub(crate) async fn add_ballast(fixture: &mut ClusterFixture, mib: usize) {
     let mut rng = fastrand::Rng::with_seed(1);
-    for _ in 0..BALLAST_MIB {
+    for _ in 0..mib {
         let event = |_| {
             let customer = fixture.new_customer_on(0);
             let text: String = (0..16 * 1024).map(|_| rng.digit(16)).collect();

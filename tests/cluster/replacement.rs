@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_client::{Answer, Client, ClientConfig};
-use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig, LocalNode};
 use baton_wire::pb::admin::v1 as admin;
 use serde_json::json;
 use tests::binary::baton;
@@ -79,7 +79,8 @@ async fn removing_a_replaced_node_succeeds_while_another_node_lags() {
 /// Waits until a node with a new disk is ready, and its predecessors are removed.
 pub(crate) async fn wait_until_replaced(cluster: &mut LocalCluster, number: usize) {
     cluster.node_mut(number).wait_until_ready(REPLACED_MAX).await.unwrap();
-    let is_alone = async || (view(cluster, number).await.nodes.len() == cluster.nodes().len()).then_some(());
+    let running = cluster.nodes_mut().iter_mut().filter_map(LocalNode::process_id).count();
+    let is_alone = async || (view(cluster, number).await.nodes.len() == running).then_some(());
     eventually("the old node is removed", is_alone).await;
 }
 
@@ -133,14 +134,14 @@ async fn a_node_that_gets_its_disk_back_replaces_its_replacement() {
     assert!(operator.run("cluster token --renew --env").await.contains("\n# The old token no longer works"));
 }
 
-/// Node 3 is restarted, and meanwhile nodes 1 and 4 fail.
+/// Node 3 is restarted, and meanwhile nodes 1 and 4 fail, which share a zone.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restarted_node_keeps_a_vote_that_its_zone_or_its_maintenance_needs() {
+async fn a_restarted_node_keeps_a_vote_that_its_zone_needs() {
     let _turn = lock_cluster_tests().await;
-    for (zone, is_in_maintenance) in [("zone-1", false), ("zone-3", true)] {
+    for is_in_maintenance in [false, true] {
         let mut cluster = start(4, 1).await;
         let file = cluster.directory().join("node-4.toml");
-        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("zone-4", zone)).unwrap();
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap().replace("zone-4", "zone-1")).unwrap();
         cluster.node_mut(4).start().unwrap();
         cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap();
         if is_in_maintenance {

@@ -37,9 +37,10 @@ pub(crate) struct ReplicaComparison {
 }
 
 impl ReplicaComparison {
-    /// Compares all replicas of all shards.
+    /// Compares all replicas of all shards, on the nodes that have a disk.
     pub(crate) fn compare(nodes: &[LocalNode], shards: u32) -> Self {
-        let disks: Vec<DiskContents> = nodes.iter().map(DiskContents::read).collect();
+        let nodes: Vec<&LocalNode> = nodes.iter().filter(|node| node.home().join("data").exists()).collect();
+        let disks: Vec<DiskContents> = nodes.iter().copied().map(DiskContents::read).collect();
         let groups: BTreeSet<&String> = disks.iter().flat_map(|disk| disk.groups.keys()).collect();
         assert_eq!(groups.len(), shards as usize + 1, "the shards and the suppression list: {groups:?}");
         let mut rows = 0;
@@ -63,7 +64,7 @@ impl ReplicaComparison {
         assert!(rows > 0, "nothing was written");
         Self {
             rows,
-            snapshots: nodes.iter().map(LocalNode::number).zip(disks.iter().map(|disk| disk.snapshots)).collect(),
+            snapshots: nodes.iter().map(|node| node.number()).zip(disks.iter().map(|disk| disk.snapshots)).collect(),
         }
     }
 }

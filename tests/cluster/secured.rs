@@ -116,7 +116,6 @@ async fn only_nodes_with_their_own_certificate_join_read_and_vote() {
     stream.message().await.unwrap();
     let admin = TestCaller::admin(&cluster, 1);
     admin.run("cluster decommission 4 --wait").await;
-    eventually("it is removed", async || admin.try_run("cluster remove 4").await.ok()).await;
     tokio::time::timeout(READY_MAX, stream.message()).await.expect("its connections end").unwrap_err();
     assert_eq!(ask(&good, "4", VOTE).await, "NODE_REMOVED");
     eventually("it knows", async || {
@@ -251,7 +250,6 @@ async fn a_managed_certificate_is_good_only_for_its_own_node_until_that_is_remov
     }
     let admin = TestCaller::admin(&cluster, 1);
     admin.run(&format!("cluster decommission {id} --wait")).await;
-    eventually("it is removed", async || admin.try_run(&format!("cluster remove {id}")).await.ok()).await;
     eventually("it is refused", async || (ask(&own, &id, VOTE).await == "NODE_REMOVED").then_some(())).await;
 }
 
