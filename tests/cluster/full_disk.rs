@@ -35,15 +35,18 @@ async fn a_write_fails(fixture: &mut ClusterFixture) {
 
 /// Makes writes fail on all nodes at once, and restarts them as a service manager would.
 pub(crate) async fn all_writes_fail(fixture: &mut ClusterFixture) {
-    fixture.cluster.nodes_mut().iter_mut().for_each(forbid_file_growth);
-    for node in fixture.cluster.nodes_mut() {
-        expect_failure_exit(node).await;
+    let running = fixture.running();
+    for number in &running {
+        forbid_file_growth(fixture.cluster.node_mut(*number));
     }
-    for node in fixture.cluster.nodes_mut() {
-        node.start().unwrap();
+    for number in &running {
+        expect_failure_exit(fixture.cluster.node_mut(*number)).await;
     }
-    for number in [1, 2] {
-        fixture.wait_until_rejoined(number).await;
+    for number in &running {
+        fixture.cluster.node_mut(*number).start().unwrap();
+    }
+    for number in &running[1..] {
+        fixture.wait_until_rejoined(*number).await;
     }
 }
 

@@ -1,26 +1,30 @@
 //! Injects overlapping faults in random order, at times enough to lose the quorum: kills, pauses, partitions, full and
-//! replaced disks, unreachable nodes and exhausted file descriptors. Two healthy nodes must accept writes and operator
-//! commands within seconds, whatever the state of the third. Between the minutes of a long run, a disk is rolled back
-//! or cloned, or all disks fill up.
+//! replaced disks, machines replaced at new addresses, unreachable nodes and exhausted file descriptors. The healthy
+//! nodes must accept writes and operator commands within seconds, whatever the state of one other node.
+//!
+//! The parts of a run have three and five nodes in turn. The balancer's delay is short, so that its splits and repairs
+//! meet the faults. Two of five nodes are also cut off together. Between the parts, a disk is rolled back or
+//! cloned, or all disks fill up.
 //!
 //! The seed is printed. `BATON_CLUSTER_SEED` repeats a run, and `BATON_CLUSTER_SECONDS` sets its duration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use baton_local_cluster::{ClusterLinks, RelayMode};
+use baton_local_cluster::{ClusterLinks, ElectionTimeouts, RelayMode};
 use baton_testkit::seeded::SimRng;
+use tests::waiting::eventually_within;
 use tokio::time::Instant;
 
-use crate::fixture::{ClusterFixture, SERVING_MAX};
+use crate::fixture::{ClusterFixture, MailRelay, READY_MAX, SERVING_MAX, SETTLED_MAX};
 use crate::stalls::pause;
-use crate::{control_plane, file_limit, full_disk, old_disks, replacement};
+use crate::{control_plane, file_limit, full_disk, minority, old_disks, replacement};
 
 /// The default seed.
 const SEED: u64 = 20_240_229;
 
 /// The default duration of a run.
-const SECONDS: u64 = 60;
+const SECONDS: u64 = 120;
 
 /// The longest pause between steps. Some faults end undetected, and others overlap with the next.
 const STEP_MS_MAX: usize = 2_500;
@@ -32,7 +36,16 @@ const ENDS_WITHIN: Duration = Duration::from_secs(4);
 const FAULTS_MIN: usize = 6;
 
 /// The kinds of steps. Each comes once before any comes again.
-const KINDS: usize = 13;
+const KINDS: usize = 15;
+
+/// Enough for five nodes, and for a replacement at an address that no member has.
+const ADDRESSES: usize = 7;
+
+/// Fewer than nodes, so that the cluster splits one at once, and more when it grows.
+const FIRST_SHARDS: u32 = 2;
+
+/// The balancer's settings. Shards reach this size only in a long run.
+const THROTTLE: &str = "cluster throttle --down-after 3s --split-above-mib 32";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing_under_load() {
@@ -41,10 +54,22 @@ async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing_under_lo
     println!(
         "again: BATON_CLUSTER_SEED={seed} BATON_CLUSTER_SECONDS={seconds} cargo test -p tests --test cluster in_any_order"
     );
-    let mut fixture = ClusterFixture::start().await;
+    let mail = MailRelay::start().await;
+    let mut fixture = ClusterFixture::start_with(|config| {
+        (config.nodes, config.late_nodes) = (ADDRESSES, ADDRESSES - 3);
+        config.shard_count = FIRST_SHARDS;
+        config.elections = Some(ElectionTimeouts::DISTANT);
+        mail.configure(config);
+    })
+    .await;
+    fixture.probed_ranges = 32;
+    MailRelay::publish(&fixture).await;
     let mut left = Duration::from_secs(seconds);
     let mut faults = FaultInjector {
         rng: SimRng::new(seed),
+        mail,
+        members: vec![1, 2, 3],
+        unused: (4..=ADDRESSES).collect(),
         kinds: Vec::new(),
         node_faults: BTreeMap::new(),
         replaced: None,
@@ -54,8 +79,23 @@ async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing_under_lo
     };
     // Check every minute, so that a long run fails early and uses little memory.
     for part in 1.. {
-        let duration = left.min(Duration::from_mins(1));
-        fixture.phase(&format!("random part {part}"), async |fixture| faults.run(fixture, duration).await).await;
+        let duration = left.min(Duration::from_secs(seconds.div_ceil(2).min(60)));
+        let has_five = part % 2 == 0;
+        let run = async |fixture: &mut ClusterFixture| {
+            if part == 1 {
+                fixture.operator(&faults.members).run(THROTTLE).await;
+            }
+            if has_five {
+                faults.grow(fixture);
+            }
+            faults.wait_for_due_split(fixture).await;
+            faults.run(fixture, duration).await;
+            if has_five {
+                faults.shrink(fixture).await;
+            }
+            fixture.wait_until_settled().await;
+        };
+        fixture.phase(&format!("random part {part}"), run).await;
         left -= duration;
         if left.is_zero() {
             break;
@@ -68,13 +108,20 @@ async fn long_sweep_faults_in_any_order_lose_nothing_and_repeat_nothing_under_lo
         };
     }
     assert!(faults.done >= FAULTS_MIN, "only {} faults happened", faults.done);
-    println!("{} faults happened", faults.done);
+    let shards = fixture.view().await.shards.len();
+    println!("{} faults happened, and the cluster has split into {shards} shards", faults.done);
+    assert!(shards >= 5, "five nodes had only {shards} shards to lead");
     fixture.finish().await;
 }
 
 /// Chooses faults, and tracks those that are active.
 struct FaultInjector {
     rng: SimRng,
+    mail: MailRelay,
+    /// The nodes that should be running.
+    members: Vec<usize>,
+    /// The other nodes, the longest unused first.
+    unused: VecDeque<usize>,
     /// The kinds of steps that are left of this round.
     kinds: Vec<usize>,
     node_faults: BTreeMap<usize, NodeFault>,
@@ -142,8 +189,10 @@ impl FaultInjector {
 
     /// Runs one step, and prints it for comparison with the nodes' logs.
     async fn step(&mut self, fixture: &mut ClusterFixture) {
-        let node = 1 + self.rng.below(3);
-        let other = 1 + (node + self.rng.below(2)) % 3;
+        let count = self.members.len();
+        let index = self.rng.below(count);
+        let node = self.members[index];
+        let other = self.members[(index + 1 + self.rng.below(count - 1)) % count];
         let links = fixture.cluster.links();
         if self.kinds.is_empty() {
             self.kinds.extend(0..KINDS);
@@ -184,6 +233,8 @@ impl FaultInjector {
             9 => self.a_majority_is_enough(node, fixture).await,
             10 => self.make_unreachable(node, fixture).await,
             11 => self.replace_disk(node, fixture).await,
+            12 => self.replace_machine(node, fixture).await,
+            13 if count == 5 => self.cut_off_minority(fixture).await,
             _ => {
                 self.heal(links);
                 "the network heals".to_owned()
@@ -199,7 +250,8 @@ impl FaultInjector {
         let repaired = Instant::now();
         fixture.assert_all_shards_writable(SERVING_MAX).await;
         let serving = repaired.elapsed().as_millis();
-        control_plane::works_at(fixture.cluster.node(left % 3 + 1)).await;
+        let healthy = self.members.iter().find(|number| **number != left).unwrap();
+        control_plane::works_at(fixture.cluster.node(*healthy)).await;
         format!("all but {left} are repaired, and serve after {serving} ms")
     }
 
@@ -227,6 +279,80 @@ impl FaultInjector {
         format!("{node} has a new disk")
     }
 
+    /// Destroys a node, and starts another at a new address. No operator tells the cluster that the old one is gone.
+    async fn replace_machine(&mut self, node: usize, fixture: &mut ClusterFixture) -> String {
+        if self.replaced.is_some() {
+            self.repair_all_but(None, fixture).await;
+        }
+        self.repair(node, fixture).await;
+        let new = self.add_member(fixture);
+        self.destroy_member(node, fixture).await;
+        self.replaced = Some(new);
+        self.done += 1;
+        format!("{node} is replaced by {new}")
+    }
+
+    async fn cut_off_minority(&mut self, fixture: &mut ClusterFixture) -> String {
+        self.repair_all_but(None, fixture).await;
+        let shards = fixture.wait_until_settled().await.shards;
+        let shard = &shards[self.rng.below(shards.len())];
+        let minority = minority::check_that_nothing_forbidden_is_sent(fixture, &self.mail, shard).await;
+        self.done += 1;
+        format!("{minority:?} were a minority with shard {}", shard.id)
+    }
+
+    fn grow(&mut self, fixture: &mut ClusterFixture) {
+        println!("  {} and {} join", self.add_member(fixture), self.add_member(fixture));
+    }
+
+    async fn shrink(&mut self, fixture: &mut ClusterFixture) {
+        let first = self.rng.below(self.members.len() - 1);
+        let leaving = [self.members[first], self.members[first + 1]];
+        let [one, other] = leaving.map(|number| fixture.cluster.node(number).grpc());
+        fixture.operator(&self.members).run(&format!("cluster decommission {one} {other} --wait=5m")).await;
+        for number in leaving {
+            self.destroy_member(number, fixture).await;
+        }
+        println!("  {leaving:?} have left");
+    }
+
+    fn add_member(&mut self, fixture: &mut ClusterFixture) -> usize {
+        let number = self.unused.pop_front().unwrap();
+        fixture.cluster.node_mut(number).start().unwrap();
+        self.members.push(number);
+        number
+    }
+
+    async fn destroy_member(&mut self, number: usize, fixture: &mut ClusterFixture) {
+        fixture.cluster.destroy(number).await.unwrap();
+        self.members.retain(|member| *member != number);
+        self.were_starved.remove(&number);
+        self.unused.push_back(number);
+    }
+
+    /// If a node has no shard to lead, waits until the cluster starts a split, so that the next faults interrupt it.
+    async fn wait_for_due_split(&self, fixture: &mut ClusterFixture) {
+        fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
+        eventually_within(SETTLED_MAX, "the cluster splits a shard", async || {
+            let is_splitting = fixture.open_operations().await?.iter().any(|operation| !operation.children.is_empty());
+            (is_splitting || fixture.view().await.shards.len() >= self.members.len()).then_some(())
+        })
+        .await;
+    }
+
+    /// Waits until the cluster has repaired the replicas of a destroyed node, and removed it. The grace period is short
+    /// only now that all members are healthy, because a removed one could not return.
+    async fn wait_until_replaced(&self, number: usize, fixture: &mut ClusterFixture) {
+        fixture.cluster.wait_until_ready(SETTLED_MAX).await.unwrap();
+        let operator = fixture.operator(&self.members);
+        operator.run("cluster throttle --remove-after 15s").await;
+        eventually_within(SETTLED_MAX, "the destroyed node is removed", async || {
+            (replacement::view(&fixture.cluster, number).await.nodes.len() == self.members.len()).then_some(())
+        })
+        .await;
+        operator.run("cluster throttle --remove-after 1d").await;
+    }
+
     async fn break_link(&mut self, fault: LinkFault, links: &ClusterLinks) {
         self.links.push((fault, fault.count(links)));
         fault.begin(links).await;
@@ -250,7 +376,7 @@ impl FaultInjector {
 
     async fn repair_all_but(&mut self, left: Option<usize>, fixture: &mut ClusterFixture) {
         self.heal(fixture.cluster.links());
-        let repaired = (1..=3).filter(|number| Some(*number) != left);
+        let repaired = self.members.clone().into_iter().filter(|number| Some(*number) != left);
         for number in repaired.clone() {
             self.repair(number, fixture).await;
         }
@@ -258,7 +384,7 @@ impl FaultInjector {
             fixture.wait_until_rejoined(number).await;
         }
         if let Some(number) = self.replaced.take_if(|_| left.is_none()) {
-            replacement::wait_until_replaced(&mut fixture.cluster, number).await;
+            self.wait_until_replaced(number, fixture).await;
         }
     }
 
