@@ -16,7 +16,7 @@ const FOURTH_HOST: &str = "
     ssh root@$host systemctl enable --now baton";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
+async fn nodes_are_restarted_added_removed_and_lost_as_the_manual_says() {
     let _turn = lock_cluster_tests().await;
     let shell = OperatorShell::new();
     shell.set_up();
@@ -52,7 +52,17 @@ async fn nodes_are_restarted_added_and_removed_as_the_manual_says() {
     let mut runbook = shell.runbook(CLUSTER, "How the balancer decides");
     runbook.fill("SHARD --to NODE", "5 --to 1").run("transfer");
     runbook.run("pin");
+    shell.runbook(CLUSTER, "The lifecycle of a node").run("throttle");
     shell.wait_until_healthy(3).await;
+
+    (2..=3).for_each(|host| shell.lose_disk(host));
+    let mut runbook = shell.runbook(CLUSTER, "Rebuild the system group");
+    let on_host = |command: &str| shell.try_run(&format!("ssh root@node-1.example.internal {command}"));
+    let preview = eventually("there is a plan", async || on_host(runbook.command("rebuild system")).ok()).await;
+    runbook.fill("TEXT", preview.split_whitespace().last().unwrap());
+    on_host(runbook.command("--confirm")).unwrap();
+    shell.until(runbook.command("health"), "the cluster was rebuilt").await;
+    assert!(runbook.run("release").contains("no longer holds messages"));
 }
 
 /// The node of the Debian package. Another address stands in for 127.0.0.1, which all tests share.
