@@ -155,6 +155,11 @@ impl Client {
         self.run(CallMode::AtMostOnce, None, request, call).await
     }
 
+    /// Lets later calls fail over to the nodes of `cluster`, besides the configured endpoints.
+    pub fn learn_nodes(&self, cluster: &admin::Cluster) {
+        self.routes().learn_cluster(cluster);
+    }
+
     pub(crate) fn config(&self) -> &ClientConfig {
         &self.shared.config
     }

@@ -57,6 +57,13 @@ impl fmt::Display for CliError {
     }
 }
 
+impl CliError {
+    /// Whether the node that responded no longer belongs to its cluster.
+    pub(crate) fn is_from_removed_node(&self) -> bool {
+        self.details.iter().any(|line| line == "reason: NODE_REMOVED")
+    }
+}
+
 impl From<Status> for CliError {
     fn from(status: Status) -> Self {
         let (exit, advice) = exit_and_advice(status.code());

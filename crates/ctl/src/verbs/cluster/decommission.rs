@@ -35,6 +35,8 @@ impl ClusterDecommissionArgs {
         let began = Instant::now();
         let cluster = fetch_cluster(connection).await?;
         let nodes = nodes.iter().map(|name| find_node(&cluster, name)).collect::<Result<Vec<_>, _>>()?;
+        // The endpoint may be one of the nodes, which stops serving once it is removed.
+        connection.client().learn_nodes(&cluster);
         let request = match nodes[..] {
             [node] => admin::DecommissionRequest { node, by, reason, dry_run, ..Default::default() },
             _ => admin::DecommissionRequest { nodes: nodes.clone(), by, reason, dry_run, ..Default::default() },
@@ -61,7 +63,7 @@ impl ClusterDecommissionArgs {
                 ),
             },
         };
-        // The endpoint may be one of the nodes, which stops serving once it is removed.
+        // The removal is the outcome, even if the watch has ended early.
         let moved = moved.unwrap_or_else(|_| CommandOutput::new(json::from_pb(&operations), String::new()));
         Ok(CommandOutput {
             exit,
@@ -98,8 +100,8 @@ async fn wait_for_removal(
     loop {
         match fetch_cluster(connection).await {
             Ok(cluster) => left.retain(|id| cluster.nodes.iter().any(|node| node.id == *id)),
-            // The endpoint was one of the nodes, and knows nothing about the others any more.
-            Err(error) if error.details.iter().any(|line| line == "reason: NODE_REMOVED") => {
+            // Only the endpoint can be reached, as over a Unix socket, and it was one of the nodes.
+            Err(error) if error.is_from_removed_node() => {
                 let advice =
                     "the others are removed too once they are empty: run `baton cluster status` on a node that stays";
                 return if left.len() == 1 {

@@ -39,8 +39,8 @@ impl ClusterWatchArgs {
         let mut seen_at: Option<Instant> = None;
         loop {
             let mut seen = match fetch_operations(connection).await {
-                Err(CliError { exit: CliExit::Unavailable, .. })
-                    if seen_at.is_some_and(|at| at.elapsed() < UNAVAILABLE_MAX) =>
+                Err(error @ CliError { exit: CliExit::Unavailable, .. })
+                    if !error.is_from_removed_node() && seen_at.is_some_and(|at| at.elapsed() < UNAVAILABLE_MAX) =>
                 {
                     tokio::time::sleep(POLL_INTERVAL).await;
                     continue;
