@@ -69,11 +69,11 @@ async fn large_requests_must_retry_while_others_hold_the_memory_and_small_ones_p
     assert_eq!(holders.join_next().await.unwrap().unwrap(), "OVERLOADED");
 
     let events = |count: usize, name: &str| -> Vec<_> {
-        let padding = json!({"padding": "x".repeat(10_000)});
+        let padding = json!({"padding": "x".repeat(1_000)});
         (0..count).map(|number| track(&format!("c{number}"), name, "Seen", &padding)).collect()
     };
     let mut client = EventServiceClient::new(caller.channel().await);
-    let large = pb::IngestRequest { events: events(10, "large"), ..Default::default() };
+    let large = pb::IngestRequest { events: events(20, "large"), ..Default::default() };
     assert_overloaded(&client.ingest(large.clone()).await.unwrap_err());
     accepted(node.connection(), events(1, "small")).await;
 
@@ -93,7 +93,7 @@ async fn large_requests_must_retry_while_others_hold_the_memory_and_small_ones_p
         .unwrap();
     while responses.message().await.unwrap().unwrap().acknowledged_sequence < 1 {}
     requests
-        .send(pb::IngestStreamRequest { workspace: 0, first_sequence: 2, events: events(10, "large") })
+        .send(pb::IngestStreamRequest { workspace: 0, first_sequence: 2, events: events(20, "large") })
         .await
         .unwrap();
     assert_overloaded(&responses.message().await.unwrap_err());
@@ -103,6 +103,9 @@ async fn large_requests_must_retry_while_others_hold_the_memory_and_small_ones_p
     let mut health = HealthClient::new(caller.channel().await);
     let needs_no_key = health.check(HealthCheckRequest { service: "x".repeat(100_000) }).await;
     assert_eq!(needs_no_key.unwrap_err().code(), Code::NotFound, "such methods have a budget of their own");
+
+    let padded_health = caller.post("/baton.admin.v1.ClusterService/GetHealth", &large_json).await;
+    assert_eq!(padded_health.status, 200, "and so have operators: {padded_health:?}");
 
     holders.shutdown().await;
     eventually("the memory has returned", async || client.ingest(large.clone()).await.ok()).await;

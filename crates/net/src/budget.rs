@@ -31,8 +31,9 @@ pub struct Reservation {
 }
 
 impl RequestBudget {
-    /// The size of the largest small request: an event of the greatest size, with the cost of its call.
-    const SMALL_REQUEST_BYTES_MAX: usize = 64 << 10;
+    /// The size of the largest small request: a call with one ordinary event. Batches of dozens must not count as
+    /// small.
+    const SMALL_REQUEST_BYTES_MAX: usize = 12 << 10;
 
     /// Returns an empty reservation.
     pub fn reserve(&self) -> Reservation {

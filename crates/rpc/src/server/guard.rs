@@ -34,7 +34,7 @@ use crate::status::RpcError;
 const JOIN_BYTES_MAX: usize = 4 << 10;
 const JOIN_ARRIVAL_MAX: Duration = Duration::from_secs(5);
 
-/// The calls that another node forwards for its clients.
+/// The methods for services, as opposed to those for operators and for nodes.
 const CLIENT_API_PREFIX: &str = "/baton.v1.";
 
 /// The admission rules of a port, which depend on who calls it.
@@ -50,9 +50,15 @@ pub(crate) enum AccessGuard {
 pub(super) struct GuardedRoutes {
     guard: Arc<AccessGuard>,
     routes: Routes,
-    budget: RequestBudget,
-    /// The budget of the methods that anyone can call, so that strangers cannot use up that of the clients.
-    open_budget: RequestBudget,
+    budgets: Arc<PortBudgets>,
+}
+
+/// The memory for requests, by their caller. Strangers cannot keep out services, and neither can keep out an operator.
+#[derive(Default)]
+struct PortBudgets {
+    anyone: RequestBudget,
+    services: RequestBudget,
+    operators: RequestBudget,
 }
 
 impl AccessGuard {
@@ -62,12 +68,7 @@ impl AccessGuard {
     }
 
     pub(super) fn wrap(self, routes: Routes) -> GuardedRoutes {
-        GuardedRoutes {
-            guard: Arc::new(self),
-            routes: routes.prepare(),
-            budget: RequestBudget::default(),
-            open_budget: RequestBudget::default(),
-        }
+        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budgets: Arc::default() }
     }
 
     /// Serves `routes` behind this guard until the server shuts down.
@@ -103,7 +104,7 @@ impl Service<Request<Body>> for GuardedRoutes {
                     Ok(()) if request.uri().path() == JOIN_PATH => Box::pin(call_join(self.routes.clone(), request)),
                     // Raft and the other calls between nodes limit themselves, and must not wait behind clients.
                     Ok(()) if request.uri().path().starts_with(CLIENT_API_PREFIX) => {
-                        let memory = CallMemory::new(&self.budget, Arc::clone(&admission.gatekeeper));
+                        let memory = CallMemory::new(&self.budgets.services, Arc::clone(&admission.gatekeeper));
                         let response = self.routes.call(request.map(|body| memory.charge(body)));
                         Box::pin(response.inspect(move |_| drop(memory)))
                     }
@@ -117,7 +118,7 @@ impl Service<Request<Body>> for GuardedRoutes {
             Ok(json_route) => json_route,
             Err(error) => return Box::pin(ready(Ok(json::refusal_response(error)))),
         };
-        let admitted = admit(options, streams, [&self.budget, &self.open_budget], origin, &request).map(Arc::new);
+        let admitted = admit(options, streams, &self.budgets, origin, &request).map(Arc::new);
         if admitted.as_ref().is_ok_and(|call| hides_links(call.incoming.method.requirement)) {
             request.extensions_mut().insert(options.links.clone());
         }
@@ -161,7 +162,7 @@ fn hides_links(requirement: AccessRequirement) -> bool {
 fn admit(
     options: &ServerOptions,
     streams: &Arc<Semaphore>,
-    [budget, open_budget]: [&RequestBudget; 2],
+    budgets: &PortBudgets,
     origin: &ConnectionOrigin,
     request: &Request<Body>,
 ) -> Result<AdmittedCall, AccessError> {
@@ -195,7 +196,11 @@ fn admit(
     }
     let stream_permit = (uses_capacity && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
     let stream_permit = stream_permit.transpose().map_err(|_| AccessError::Streams)?;
-    let budget = if method.requirement == AccessRequirement::Nothing { open_budget } else { budget };
+    let budget = match method.requirement {
+        AccessRequirement::Nothing => &budgets.anyone,
+        _ if method.path.starts_with(CLIENT_API_PREFIX) => &budgets.services,
+        _ => &budgets.operators,
+    };
     Ok(AdmittedCall {
         memory: CallMemory::new(budget, Arc::clone(&gatekeeper)),
         gatekeeper,
