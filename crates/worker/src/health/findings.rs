@@ -7,6 +7,7 @@ use std::time::Duration;
 use baton_actors::WorkStage;
 use baton_control::clock::ClockVerdict;
 use baton_model::access::ApiKey;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::number::format_duration;
 use baton_model::plural::agreeing;
@@ -88,6 +89,11 @@ impl NodeVitals {
         }
         warnings.extend(self.readiness.certificate_warning.borrow().clone());
         if system.leader_term().is_some() {
+            let topology = system.topology();
+            let blocking = system.silent_nodes(&topology).into_iter().filter(|_| system.format() < DataFormat::NEWEST);
+            warnings.extend(blocking.filter(|node| topology.replica_count(*node) == 0).map(|node| {
+                format!("the data format cannot rise while node {node} is down: start it, or run `baton cluster remove {node}`")
+            }));
             warnings.extend(system.topology().keyring.keys.values().filter_map(|key| expiring_key(key, system.now())));
         }
         warnings
