@@ -72,6 +72,11 @@ impl ClusterService {
             }
             return Ok(pb::ReleaseRestoreResponse {});
         }
+        if request.failure_time.is_none() && topology.catch_up().is_none() {
+            let is_repeated = topology.system_rebuild.is_some();
+            is_repeated.ok_or_else(|| ClusterError::refused("nothing waits for a release"))?;
+            return Ok(pb::ReleaseRestoreResponse {});
+        }
         let failed_at = request::parse_optional_timestamp("failure_time", request.failure_time)?
             .ok_or_else(|| invalid_field("failure_time", "is required"))?;
         let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
