@@ -249,6 +249,9 @@ impl Gatekeeper for NodeGatekeeper {
         let own = topology.nodes.get(&node).map(|record| record.peer_address.clone());
         let Some(address) = own.or_else(|| self.reported_nodes.borrow().get(&node).cloned()) else {
             self.unknown_node_called.notify_one();
+            if let Some(gate) = self.restore_gate.get() {
+                gate.record_unknown_caller(node);
+            }
             return NodeListing::Unknown;
         };
         NodeListing::Member(if self.cluster_ca().is_some() { node_host(node) } else { address })

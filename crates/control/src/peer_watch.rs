@@ -147,13 +147,25 @@ impl PeerWatch {
         let is_current = |node: &NodeId| topology.current_nodes().any(|current| current.node == *node);
         self.peers().retain(|node, _| is_current(node));
         lock(&self.statuses).retain(|node, _| is_current(node));
-        lock(&self.calls).retain(|node, _| is_current(node));
+        let now = self.clock.machine_now();
+        lock(&self.calls).retain(|node, at| is_current(node) || now.since(*at) < CALL_AGE_MAX);
+    }
+
+    /// Returns a node that has just called, and that joined after all that the topology knows.
+    pub(crate) fn newer_caller(&self, topology: &Topology) -> Option<NodeId> {
+        let next = NodeId(topology.cluster.as_ref()?.next_node);
+        let callers: Vec<_> = lock(&self.calls).range(next..).map(|(node, _)| *node).collect();
+        callers.into_iter().find(|node| self.is_reached_by(*node))
     }
 
     /// Returns whether a peer is unreachable although a majority responds. Without a majority, the fault is probably
-    /// this node's.
+    /// this node's. Other peers that are down for every responding node do not count.
     pub fn cannot_reach(&self, node: NodeId) -> bool {
-        let peers = self.relevant_peers();
+        let mut peers = self.relevant_peers();
+        let responding = peers.iter().filter(|(_, peer)| peer.outage.is_none());
+        let reports: Vec<_> = responding.filter_map(|(other, _)| self.condition(*other)).collect();
+        let is_down = |other: &NodeId| !reports.is_empty() && reports.iter().all(|it| !it.links.contains_key(other));
+        peers.retain(|other, peer| *other == node || peer.outage.is_none() || !is_down(other));
         let reached = 1 + peers.values().filter(|peer| peer.outage.is_none()).count();
         2 * reached > 1 + peers.len() && peers.get(&node).is_some_and(|peer| peer.outage.is_some())
     }

@@ -12,6 +12,7 @@ pub mod observing;
 pub mod rebuild;
 pub mod reconcile;
 mod recording;
+mod removal;
 mod replicas;
 pub mod topology;
 pub mod update;
@@ -128,20 +129,6 @@ impl SystemGroup {
         self.node
     }
 
-    /// Records that this node was removed from the cluster.
-    pub fn mark_removed(&self) {
-        if !self.removed.swap(true, Ordering::Relaxed) {
-            tracing::error!(
-                "this node was removed from the cluster: stop it. To add it again, start it with an empty `storage.dir`"
-            );
-        }
-    }
-
-    /// Returns whether this node was removed from the cluster, and so no longer receives updates.
-    pub fn is_removed(&self) -> bool {
-        self.removed.load(Ordering::Relaxed) || self.topology.borrow().was_removed(self.node)
-    }
-
     /// Returns the group's leader, if this node is in contact with one.
     pub fn leader(&self) -> Option<NodeId> {
         if !self.group.has_quorum() {
@@ -163,10 +150,11 @@ impl SystemGroup {
         Some((number, term.since.elapsed()))
     }
 
-    /// Returns the Raft term if this node may do the controller's work: it leads, and the data format is not outdated.
+    /// Returns the Raft term if this node may do the controller's work: it leads, no peer has reported its removal,
+    /// and the data format is not outdated.
     pub fn controller_term(&self) -> Option<u64> {
         let (term, _) = self.leader_term()?;
-        (!self.topology().is_outdated()).then_some(term)
+        (!self.topology().is_outdated() && !self.removed.load(Ordering::Relaxed)).then_some(term)
     }
 
     /// Returns the time since each peer last responded to this leader. For a peer that never has, counts from the start

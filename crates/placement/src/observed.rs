@@ -68,6 +68,8 @@ pub struct ObservedState {
     pub statuses: BTreeMap<NodeId, NodeStatus>,
     /// The nodes that vote in each group.
     pub voters: BTreeMap<RaftGroup, BTreeSet<NodeId>>,
+    /// The voters that a move may already have given to a shard. Joint consensus needs a majority of these too.
+    pub next_voters: BTreeMap<RaftGroup, BTreeSet<NodeId>>,
 }
 
 /// Why a node must not stop.
@@ -168,7 +170,8 @@ impl ObservedState {
             !self.unreachable.contains(voter) || reports().any(|(_, status)| status.has_link_to(**voter))
         };
         let mut replicas = reports().filter_map(|(_, status)| status.replicas.get(&group));
-        self.voters.get(&group).is_some_and(|voters| !is_majority(voters.iter().filter(is_alive).count(), voters))
+        let mut configurations = self.voters.get(&group).into_iter().chain(self.next_voters.get(&group));
+        configurations.any(|voters| !is_majority(voters.iter().filter(is_alive).count(), voters))
             && !replicas
                 .any(|replica| replica.leads || (group.shard().is_some() && replica.lag == Some(Duration::ZERO)))
     }

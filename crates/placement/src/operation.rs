@@ -133,6 +133,11 @@ impl MoveState {
         matches!(self, Self::Pending | Self::LearnerAdded | Self::CatchingUp | Self::Transferring)
     }
 
+    /// Returns whether the new replica may vote, although the shard's record does not have it yet.
+    pub fn is_changing_voters(self) -> bool {
+        self.may_change_membership() && !self.may_be_cancelled()
+    }
+
     /// Returns whether the move may still change the membership of the Raft group.
     pub fn may_change_membership(self) -> bool {
         self < Self::Deleting

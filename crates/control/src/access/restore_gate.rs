@@ -4,6 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use baton_config::Config;
+use baton_model::ids::NodeId;
 use baton_wire::pb::admin::v1::RestoreWait;
 
 use crate::system::SystemGroup;
@@ -23,6 +24,13 @@ impl RestoreGate {
     /// Whether this node was removed, so that its data is out of date.
     pub(super) fn is_removed(&self) -> bool {
         self.system.upgrade().is_some_and(|system| system.is_removed())
+    }
+
+    /// Notes a call from a node that the topology lacks. Over TLS it is refused, and so reaches no handler.
+    pub(super) fn record_unknown_caller(&self, node: NodeId) {
+        if let Some(system) = self.system.upgrade() {
+            system.peers().record_call(node);
+        }
     }
 
     /// Why the gate is closed, if it is.

@@ -56,6 +56,7 @@ impl PlacementController {
             };
             self.system.administer_quietly(call("note lost nodes"), note).await?;
         }
+        self.fail_stranded_moves(&topology).await?;
         self.evacuate(&topology).await?;
 
         let grace = Duration::from_millis(topology.balancer.removal_grace_ms().into());
@@ -90,6 +91,16 @@ impl PlacementController {
         since
     }
 
+    /// Rolls back the moves to removed nodes.
+    async fn fail_stranded_moves(&self, topology: &Topology) -> Result<(), ClusterError> {
+        let removed = topology.stranded_move_targets();
+        if removed.is_empty() {
+            return Ok(());
+        }
+        let call = call("cancel moves to removed nodes");
+        self.system.administer_quietly(call, |update| update.fail_moves_to(&removed)).await
+    }
+
     /// Moves the replicas that could not leave when their node did, for example because their shard was being split.
     async fn evacuate(&self, topology: &Topology) -> Result<(), ClusterError> {
         let layout = topology.layout();
@@ -120,7 +131,9 @@ impl PlacementController {
             // An operator may have recommissioned the node meanwhile.
             if update.topology.restriction(node) == restriction { update.remove_node(node) } else { Ok(()) }
         };
-        self.system.administer_quietly(call(&format!("remove node {node}")), remove).await
+        let advice =
+            if observed.unreachable.contains(&node) { " (wipe its disk, which erasures no longer reach)" } else { "" };
+        self.system.administer_quietly(call(&format!("remove node {node}{advice}")), remove).await
     }
 }
 

@@ -95,6 +95,17 @@ fn a_node_that_reaches_no_majority_blames_no_other() {
 }
 
 #[test]
+fn a_peer_that_is_down_for_all_others_does_not_count_against_this_node() {
+    for (linked, expected) in [(None, true), (Some(NodeId(3)), false)] {
+        let watch = watch_after(&["--+"]);
+        let mut status = NodeStatus::default();
+        status.condition.links.extend(linked.map(|node| (node, Duration::ZERO)));
+        watch.set_status(NodeId(4), Some(status));
+        assert_eq!(watch.cannot_reach(NodeId(2)), expected, "node 4 reaches {linked:?}");
+    }
+}
+
+#[test]
 fn dead_nodes_without_a_replica_or_a_vote_do_not_count_against_this_one() {
     let record = |number| NodeRecord {
         node: NodeId(number),

@@ -117,20 +117,6 @@ impl SystemGroup {
         members.filter(|node| topology.shards.is_empty() || needed.contains(node)).collect()
     }
 
-    /// Asks the seeds whether this node was removed, whenever it reaches no leader. A node that returns with an old
-    /// disk may know only members that are gone as well.
-    pub async fn ask_seeds(self: Arc<Self>, seeds: Vec<String>) {
-        while !self.is_removed() {
-            tokio::time::sleep(POLL_INTERVAL).await;
-            let ask = |seed| read_clock(&self.local.channels, NodeId::default(), seed, RESPONSE_TIMEOUT);
-            let responses =
-                join_all(seeds.iter().filter(|_| self.leader().is_none()).map(|seed| ask(seed.as_str()))).await;
-            if responses.iter().any(|response| response.as_ref().is_err_and(|error| error.removed)) {
-                self.mark_removed();
-            }
-        }
-    }
-
     /// Polls the peers periodically. Only needed if clocks are not compared, because the comparison also polls.
     pub async fn run_peer_polling(self: Arc<Self>) {
         loop {
@@ -207,7 +193,14 @@ impl Topology {
                 .voters
                 .insert(RaftGroup::Shard(shard.shard), shard.replicas.iter().map(|placed| placed.node).collect());
         }
-        observed.unreachable.extend(observed.voters.values().flatten().filter(|node| self.was_removed(**node)));
+        for operation in self.operations.values().filter(|operation| operation.state.is_changing_voters()) {
+            let group = RaftGroup::Shard(operation.shard);
+            let stays = |node: &NodeId| operation.from.is_none_or(|from| from.node != *node);
+            let staying = observed.voters.get(&group).into_iter().flatten().copied().filter(stays);
+            observed.next_voters.insert(group, staying.chain([operation.to.node]).collect());
+        }
+        let voters = observed.voters.values().chain(observed.next_voters.values()).flatten();
+        observed.unreachable.extend(voters.filter(|node| self.was_removed(**node)));
         let in_maintenance =
             self.restrictions.values().filter(|record| record.restriction == NodeRestriction::Maintenance);
         ObservedState { in_maintenance: in_maintenance.map(|record| record.node).collect(), ..observed }

@@ -1,5 +1,5 @@
 //! Rebuilds the system group and the suppression list after the majority of their voters is lost. Every node has a copy
-//! of both, so any node can plan it.
+//! of both. The one with the latest copy of the system group plans it, because only that one knows all members.
 //!
 //! 1. The node with the latest copy of the system group [takes it over](baton_consensus::group::takeover). The same
 //!    append removes all unreachable nodes, which the others then refuse, and holds all messages.
@@ -40,10 +40,23 @@ pub struct SystemRebuildPlan {
 }
 
 impl SystemGroup {
-    /// Plans a rebuild without starting it. It continues an earlier one that is not released yet.
-    pub async fn plan_rebuild(&self) -> Result<SystemRebuildPlan, ClusterError> {
+    /// Polls all nodes, and returns the one that should plan a rebuild.
+    pub async fn rebuild_planner(&self) -> Result<NodeId, ClusterError> {
         self.poll_peers().await;
         self.refresh().await.map_err(ClusterError::unavailable)?;
+        let topology = self.topology();
+        if let Some(newer) = self.peers.newer_caller(&topology) {
+            return Err(ClusterError::refused(format!(
+                "node {newer} is running, and joined after the last write that node {} has: ask node {newer} instead",
+                self.node
+            )));
+        }
+        self.latest_copy(RaftGroup::System, &topology, &self.observed(&topology)).await
+    }
+
+    /// Plans a rebuild without starting it, after [`Self::rebuild_planner`]. It continues an earlier one that is not
+    /// released yet.
+    pub async fn plan_rebuild(&self) -> Result<SystemRebuildPlan, ClusterError> {
         let topology = self.topology();
         let observed = self.observed(&topology);
         let mut record = topology.unreleased_system_rebuild().cloned().unwrap_or_default();
@@ -92,7 +105,10 @@ impl SystemGroup {
         };
         let reachable = topology.nodes.values().filter(|node| !observed.unreachable.contains(&node.node));
         let copies = try_join_all(reachable.map(ask)).await?;
-        Ok(copies.into_iter().max().map_or(self.node, |(_, node)| node))
+        Ok(copies
+            .into_iter()
+            .max_by_key(|(last, node)| (*last, *node == self.node))
+            .map_or(self.node, |(_, node)| node))
     }
 
     /// Carries out one step of a rebuild on this node. Repeating it is safe.
@@ -125,6 +141,7 @@ impl SystemGroup {
         if group == RaftGroup::System {
             let mut update = self.begin_update().await?;
             update.administer(call, |update| update.record_system_rebuild(record))?;
+            update.skip_ids();
             let gate = replica.gate();
             let definitions_version = gate.definitions_version;
             let writes = update.take_rows();
@@ -155,7 +172,7 @@ fn check_losses(topology: &Topology, observed: &ObservedState) -> Result<(), Clu
             "node {from} still reaches node {to}: stop it, or repair its links"
         )));
     }
-    match topology.shards.values().find(|shard| shard.replicas.iter().all(|placed| is_lost(&placed.node))) {
+    match topology.shards.values().find(|shard| topology.possible_voters(shard).iter().all(|it| is_lost(&it.node))) {
         Some(shard) => Err(ClusterError::refused(format!(
             "no replica of shard {} is reachable: bring one of its nodes back, or restore a backup",
             shard.shard

@@ -1,12 +1,14 @@
 //! Queries about which node has which replica, both now and after all *operations* (replica moves) have ended.
 
+use std::collections::BTreeSet;
+
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::{ClusterLayout, NodeSpec};
 use baton_placement::observed::ObservedState;
 use baton_placement::operation::{MoveOperation, ReplicaLocation};
 use baton_placement::plan::PlacementPlan;
 use baton_storage::records::scrubs::ScrubRun;
-use baton_storage::records::{NodeRestriction, PlacedReplica};
+use baton_storage::records::{NodeRestriction, PlacedReplica, ShardRecord};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::topology::Topology;
@@ -80,6 +82,19 @@ impl Topology {
             }
         }
         replicas
+    }
+
+    /// Returns the removed nodes that are the target of a move which can be rolled back. A move that was about to
+    /// change the voters could not be when its target was removed.
+    pub(crate) fn stranded_move_targets(&self) -> BTreeSet<NodeId> {
+        let open = self.operations.values().filter(|it| it.state.may_be_cancelled() && !it.cancelled);
+        open.map(|operation| operation.to.node).filter(|node| self.was_removed(*node)).collect()
+    }
+
+    /// Returns the replicas of a shard that may vote. One that a move has just added comes last.
+    pub(super) fn possible_voters(&self, shard: &ShardRecord) -> Vec<ReplicaLocation> {
+        let moves = self.operations.values().filter(|it| it.shard == shard.shard && it.state.is_changing_voters());
+        shard.replicas.iter().map(replica_location).chain(moves.map(|operation| operation.to)).collect()
     }
 
     /// Returns the replica of a shard that is being moved to a node, even if that move is being cancelled.

@@ -8,13 +8,17 @@ use baton_model::catch_up::CatchUpFinish;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::observed::RaftGroup;
 use baton_ports::errors::ClusterError;
+use baton_ports::routing::PeerNode;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
+use baton_rpc::forward::PeerClient;
 use baton_rpc::status::RpcError;
 use baton_rpc::{method, request};
+use baton_storage::records::NodeRecord;
 use baton_storage::records::rebuilds::SystemRebuildRecord;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
+use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
 use baton_wire::pb::peer::v1::TakeOverRequest;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use jiff::Timestamp;
@@ -45,7 +49,7 @@ impl ClusterService {
             survivor: plan.survivor.node.0,
             lost_nodes: plan.lost.iter().map(|node| node.0).collect(),
             complete_time: Some(instant::to_pb(plan.complete_at)),
-            warning: warning(shard, &plan),
+            warning: warning(shard, &plan, self.system.topology().system_rebuild.as_ref()),
             confirmation: plan.confirmation(),
             started,
         })
@@ -77,6 +81,11 @@ impl ClusterService {
         by: &AuditActor,
     ) -> Result<pb::SystemRebuild, RpcError> {
         let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+        let planner = self.system.rebuild_planner().await?;
+        if planner != self.system.node() && self.forwarder.may_forward() {
+            let there = method!(ClusterServiceClient::rebuild_system);
+            return Ok(self.peer(planner)?.call(deadline, request.into_inner(), there).await?);
+        }
         let confirmation = &request.get_ref().confirmation;
         let SystemRebuildPlan { record, steps } = self.system.plan_rebuild().await?;
         if steps.is_empty() {
@@ -108,8 +117,6 @@ impl ClusterService {
         if node == self.system.node() {
             return Ok(self.system.take_over(group, record.clone(), by).await?);
         }
-        let peer = self.forwarder.routing.peers().into_iter().find(|peer| peer.node == node);
-        let peer = peer.ok_or_else(|| ClusterError::unavailable(format!("node {node} is not known here")))?;
         let request = TakeOverRequest {
             suppression_list: group == RaftGroup::SuppressionList,
             lost_nodes: record.lost_nodes.iter().map(|node| node.0).collect(),
@@ -117,14 +124,23 @@ impl ClusterService {
             list_complete_unix_ms: record.list_complete_at.map(Timestamp::as_millisecond),
             by: by.to_string(),
         };
-        self.forwarder.peer(peer).call(deadline, request, method!(PeerServiceClient::take_over)).await?;
+        self.peer(node)?.call(deadline, request, method!(PeerServiceClient::take_over)).await?;
         Ok(())
+    }
+
+    /// Returns a client for any member. The routing leaves out lost ones, which no controller has seen return.
+    fn peer(&self, node: NodeId) -> Result<PeerClient, ClusterError> {
+        let record = self.system.topology().nodes.get(&node).cloned();
+        let NodeRecord { peer_address, grpc_address, .. } =
+            record.ok_or_else(|| ClusterError::unavailable(format!("node {node} is not known here")))?;
+        Ok(self.forwarder.peer(PeerNode { node, peer_address, grpc_address }))
     }
 }
 
 pub(super) fn system_rebuild_to_pb(record: &SystemRebuildRecord, started: bool) -> pb::SystemRebuild {
     let SystemRebuildRecord { lost_nodes, system_complete_at, list_complete_at, .. } = record;
-    let list = list_complete_at.map(|at| format!("Opt-outs, bounces and complaints after {at} may be missing."));
+    let list =
+        list_complete_at.map(|at| format!("Opt-outs, bounces, complaints and erasures after {at} may be missing."));
     let system = system_complete_at.map(|at| {
         format!(
             "Kill switches, documents, revocations of API keys, settings and budget draws after {at} may be missing."
@@ -141,10 +157,16 @@ pub(super) fn system_rebuild_to_pb(record: &SystemRebuildRecord, started: bool) 
     }
 }
 
-fn warning(shard: ShardId, RebuildPlan { survivor, complete_at, .. }: &RebuildPlan) -> String {
+fn warning(shard: ShardId, plan: &RebuildPlan, system: Option<&SystemRebuildRecord>) -> String {
+    let RebuildPlan { survivor, complete_at, lost } = plan;
+    let same_loss = system.filter(|system| lost.iter().any(|node| system.lost_nodes.contains(node)));
+    let list = match same_loss.and_then(|system| system.list_complete_at) {
+        Some(at) => format!("The suppression list was rebuilt too, so erasures and opt-outs after {at} may be lost."),
+        None => "Erasures and the suppression list are kept.".to_owned(),
+    };
     format!(
         "Node {} has the writes of shard {shard} up to {complete_at}. Later ones may be lost: events, including consent and \
-         subscription changes, support actions, merges, and the record of sent messages. Erasures and the suppression list are kept.",
+         subscription changes, support actions, merges, and the record of sent messages. {list}",
         survivor.node
     )
 }

@@ -21,13 +21,17 @@ impl TopologyUpdate {
         by: &str,
     ) -> Result<Vec<MoveOperation>, ClusterError> {
         self.refuse_while_paused()?;
-        // A move to a lost node would never finish, and would block the later moves of its shard.
-        let targets_lost_node = |operation: &MoveOperation| lost.contains(&operation.to.node);
-        for operation in self.cancel_where_possible(targets_lost_node)? {
-            self.put_operation(MoveOperation { target_lost: true, ..operation });
-        }
+        self.fail_moves_to(lost)?;
         let plan = plan_within(&self.layout().without(lost), scope);
         self.start_plan(&plan, by)
+    }
+
+    /// Rolls back the moves to lost nodes. They would never finish, and would block the later moves of their shards.
+    pub(crate) fn fail_moves_to(&mut self, lost: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
+        for operation in self.cancel_where_possible(|operation| lost.contains(&operation.to.node))? {
+            self.put_operation(MoveOperation { target_lost: true, ..operation });
+        }
+        Ok(())
     }
 
     /// The balancer may have been paused since it decided to act.

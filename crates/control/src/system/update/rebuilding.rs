@@ -11,11 +11,14 @@ use baton_placement::operation::{MoveOperation, MoveState, ReplicaLocation};
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::rebuilds::{RebuildRecord, SystemRebuildRecord, rebuild_write, system_rebuild_write};
-use baton_storage::records::{PlacedReplica, ShardRecord, shard_write};
+use baton_storage::records::{PlacedReplica, ShardRecord, cluster_write, shard_write};
 use jiff::{SignedDuration, Timestamp};
 
 use super::{TopologyUpdate, no_such_shard, refused};
-use crate::system::replicas::replica_location;
+
+/// More ids than a cluster issues while a node that is still a member is away.
+const SKIPPED_NODE_IDS: u64 = 1_000;
+const SKIPPED_REPLICA_IDS: u64 = 1_000_000;
 
 /// What a rebuild keeps and gives up.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,15 +51,16 @@ impl TopologyUpdate {
         if self.topology.catch_up().is_some() {
             return Err(refused("a shard cannot be rebuilt during a restore: restore a backup instead".to_owned()));
         }
-        let (lost, reachable): (Vec<_>, Vec<_>) = record
-            .replicas
-            .iter()
-            .map(replica_location)
+        let (lost, reachable): (Vec<_>, Vec<_>) = self
+            .topology
+            .possible_voters(record)
+            .into_iter()
             .partition(|location| self.observed.unreachable.contains(&location.node));
         let with_data = |location: ReplicaLocation| {
             Some((location, self.observed.replica(location.node, RaftGroup::Shard(shard))?.applied_at?))
         };
-        let (survivor, applied_at) = reachable.into_iter().find_map(with_data).ok_or_else(|| {
+        let latest = reachable.into_iter().filter_map(with_data).max_by_key(|(_, applied_at)| *applied_at);
+        let (survivor, applied_at) = latest.ok_or_else(|| {
             refused(format!(
                 "no replica of shard {shard} is reachable: bring one of its nodes back, or restore a backup"
             ))
@@ -133,12 +137,22 @@ impl TopologyUpdate {
         &mut self,
         rebuild: SystemRebuildRecord,
     ) -> Result<(), ClusterError> {
-        self.cancel_where_possible(|operation| rebuild.lost_nodes.contains(&operation.to.node))?;
         for node in &rebuild.lost_nodes {
             self.delete_node(*node);
         }
+        self.fail_moves_to(&rebuild.lost_nodes.iter().copied().collect())?;
         self.put_system_rebuild(rebuild);
         Ok(())
+    }
+
+    /// Skips the ids that the lost writes of the system group may have issued. A node with such an id counts as
+    /// removed.
+    pub(in crate::system) fn skip_ids(&mut self) {
+        if let Some(cluster) = &mut self.topology.cluster {
+            cluster.next_node += SKIPPED_NODE_IDS;
+            cluster.next_replica += SKIPPED_REPLICA_IDS;
+            self.writes.push(cluster_write(cluster));
+        }
     }
 
     /// Allows messages again after such a rebuild.

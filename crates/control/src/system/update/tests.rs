@@ -20,6 +20,7 @@ use super::requests::{BalancerRequest, DrainOutcome, MoveRequest, SettingsChange
 use super::*;
 use crate::settings::decision_settings;
 
+mod rebuilding;
 mod repeating;
 mod splitting;
 

@@ -63,7 +63,9 @@ fn membership(context: &StartContext, api: &Arc<NodeApi>) -> Vec<Job> {
             api.incarnations.clone().run(api.system.clone(), api.peers.clone())
         }),
         Job::continuous("archive-check", api, |api| api.system.clone().follow_archive_checks(api.peers.clone())),
-        Job::continuous("removal-check", api, |api| api.system.clone().ask_seeds(api.config.cluster.seeds.clone())),
+        Job::continuous("removal-check", api, |api| {
+            api.system.clone().watch_removal(api.config.cluster.seeds.clone(), api.config.storage.dir.clone())
+        }),
         Job::continuous("peer-address", api, |api| {
             api.system.clone().announce_address(api.routing.local_node().peer_address)
         }),

@@ -50,6 +50,7 @@ pub(super) async fn open(
         free_min_bytes: context.config.storage.free_min_mib << 20,
     };
     let system = SystemGroup::new(group, context.clock(), context.node(), local);
+    system.recall_removal(&context.config.storage.dir);
     system.refresh().await?;
     upgrade::check(&system, DataFormat(context.config.cluster.format_max))?;
     context.guard.follow_topology(&system, &context.config);
