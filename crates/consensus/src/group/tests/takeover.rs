@@ -12,6 +12,15 @@ use super::three_nodes::{WAIT, make_first_leader, start_three_nodes, wait_for_ro
 use crate::group::GroupHandle;
 use crate::group::groups::ReplicaStartMode;
 
+async fn wait_until(condition: impl Fn() -> bool) {
+    let met = async {
+        while !condition() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(WAIT, met).await.unwrap();
+}
+
 /// Node 1 leads, and its last write reaches only the learner. `survivor` then takes over, and `other` follows it.
 async fn check_takeover(survivor: u64, other: u64, lost: [u64; 2]) {
     let net = TestNetwork::default();
@@ -24,15 +33,11 @@ async fn check_takeover(survivor: u64, other: u64, lost: [u64; 2]) {
     writer.put("a", "1").await;
     wait_for_rows(&groups, "a=1").await;
 
+    let committed = groups[0].applied().borrow().unwrap();
     net.isolate(2);
     net.isolate(3);
     let _uncommitted = groups[0].submit(&writer.next_batch("b", "2")).unwrap();
-    let replicated = async {
-        while groups[3].last_entry() <= groups[2].last_entry() {
-            sleep(Duration::from_millis(10)).await;
-        }
-    };
-    timeout(WAIT, replicated).await.unwrap();
+    wait_until(|| groups[3].last_entry().1 > committed).await;
     net.isolate(1);
     net.connect(survivor, other);
 
@@ -45,8 +50,10 @@ async fn check_takeover(survivor: u64, other: u64, lost: [u64; 2]) {
     taker.take_over(Some(&entry), &lost.map(NodeId)).await.unwrap();
     LeaderWriter::new(taker.clone()).await.put("d", "4").await;
     wait_for_rows(&survivors, "a=1 b=2 c=3 d=4").await;
+    // A replica may publish its membership a moment after it has applied the rows.
+    let has_one_voter = |group: &GroupHandle| group.members().voters == [taker.replica_id()].into();
+    wait_until(|| survivors.iter().all(has_one_voter)).await;
     for members in survivors.iter().map(GroupHandle::members) {
-        assert_eq!(members.voters, [taker.replica_id()].into());
         assert!(members.all.len() == 2 && members.all.contains_key(&replica_of(NodeId(other))), "{members:?}");
     }
 }
