@@ -1,4 +1,4 @@
-//! Tests what a program needs to operate a cluster: the codes and reasons of refusals, health, and the stream of states.
+//! Tests what a program needs to operate a cluster: the codes and reasons of refusals, health, and the watch.
 
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 use super::*;
 
 /// Parses replicas, numbered from 1. Each word is a zone letter and a role: `l` leader, `v` voter, `d`
-/// decommissioned voter, `a` absent voter (silent, or in maintenance), `x` lost voter, `f` learner, `e` learner without shards, `-` lagging
-/// learner.
+/// decommissioned voter, `a` absent voter (silent, or in maintenance), `x` lost voter, `f` learner, `e` learner without
+/// shards, `-` lagging learner.
 fn candidates(replicas: &str) -> Vec<VoterCandidate<'_>> {
     let candidate = |(number, text)| {
         let (zone, letter) = str::split_at(text, 1);
