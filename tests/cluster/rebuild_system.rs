@@ -97,7 +97,7 @@ impl Disaster {
         let operator = &self.operator;
         let preview =
             eventually("there is a plan", async || operator.try_run("cluster rebuild system").await.ok()).await;
-        assert!(preview.contains("Opt-outs") && preview.contains("Nothing was changed"), "{preview}");
+        assert!(preview.contains("and erasures after") && preview.contains("Nothing was changed"), "{preview}");
         let refusal = operator.try_run("cluster rebuild system --confirm remove-nodes-9").await.unwrap_err();
         assert!(refusal.contains("does not match"), "{refusal}");
         let confirm = format!("cluster rebuild system --confirm {}", preview.rsplit(' ').next().unwrap());
@@ -113,11 +113,13 @@ impl Disaster {
             let command = format!("cluster rebuild {shard}");
             self.wait_for_finding(&command).await;
             let preview = eventually("there is a plan", async || self.operator.try_run(&command).await.ok()).await;
+            assert!(preview.contains("erasures and opt-outs after"), "{preview}");
             self.operator.run(&format!("{command} --confirm {}", preview.rsplit(' ').next().unwrap())).await;
         }
     }
 
-    /// The survivors then crash, so that they must find the rebuild on their disks while the old nodes are running.
+    /// All nodes then crash. The old ones must remember their removal while no survivor can tell them, and the survivors
+    /// must find the rebuild on their disks while the old nodes are running.
     async fn return_old_disks(&mut self) {
         let cluster = &mut self.fixture.cluster;
         for number in &self.lost {
@@ -126,8 +128,14 @@ impl Disaster {
         for number in &self.lost {
             assert_removed(cluster, *number).await;
         }
-        for number in &self.survivors {
+        for number in self.survivors.iter().chain(&self.lost) {
             cluster.node_mut(*number).kill().await.unwrap();
+        }
+        for number in &self.lost {
+            cluster.node_mut(*number).start().unwrap();
+        }
+        for number in &self.lost {
+            assert_removed(cluster, *number).await;
         }
         for number in &self.survivors {
             cluster.node_mut(*number).start().unwrap();
@@ -148,6 +156,9 @@ impl Disaster {
         self.assert_nothing_is_sent().await;
 
         operator.run("cluster release --yes").await;
+        let program = self.fixture.operator(&self.survivors[..1]);
+        let repeated = program.post("/baton.admin.v1.ClusterService/ReleaseRestore", "{}").await;
+        assert_eq!(repeated.status, 200, "{repeated:?}");
         for (customer, state) in
             [(&self.opted_out, "failed"), (&self.waiting, "accepted"), (&self.reminded, "accepted")]
         {
@@ -167,11 +178,15 @@ impl Disaster {
             fixture.cluster.node_mut(*number).start().unwrap();
         }
         fixture.cluster.wait_until_ready(READY_MAX).await.unwrap();
-        eventually_within(SETTLED_MAX, "every shard has three replicas", async || {
-            let plan: Value = operator.try_run("cluster plan -o json").await.ok()?.parse().unwrap();
-            operator.try_run(&format!("cluster apply-plan --version {} --wait", plan["version"])).await.ok()?;
-            operator.try_run("cluster health").await.ok()
-        })
+        eventually_within(
+            SETTLED_MAX,
+            "the plans have copied both shards, and split one for the third node",
+            async || {
+                let plan: Value = operator.try_run("cluster plan -o json").await.ok()?.parse().unwrap();
+                operator.try_run(&format!("cluster apply-plan --version {} --wait", plan["version"])).await.ok()?;
+                operator.try_run("cluster health").await.ok()?.find("3 shards have a leader and all replicas")
+            },
+        )
         .await;
         fixture.wait_until_settled().await;
         wait_for_voters(fixture, 3).await;
