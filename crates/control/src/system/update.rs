@@ -362,14 +362,12 @@ impl TopologyUpdate {
         }
         let operation = MoveOperation { cancelled: true, ..operation.clone() };
         self.put_operation(operation.clone());
-        // Also cancel a later move of the new replica. It has not started, because a shard runs one operation at a
-        // time.
-        let is_after =
-            |next: &&MoveOperation| next.from == Some(operation.to) && !next.cancelled && next.state.may_be_cancelled();
-        let next = self.topology.operations.values().find(is_after).map(|next| next.id);
-        if let Some(next) = next {
-            self.cancel(next)?;
-        }
+        // Also cancel the later moves that need this one: those of the new replica, and those to the node that keeps
+        // the old one. They have not started, because a shard runs one operation at a time.
+        self.cancel_where_possible(|later| {
+            let needs_source = operation.from.is_some_and(|from| from.node == later.to.node);
+            later.shard == operation.shard && later.id > id && (later.from == Some(operation.to) || needs_source)
+        })?;
         Ok(operation)
     }
 

@@ -1,4 +1,4 @@
-//! Tests rebuilds that meet a move which changes the voters, or a node that the surviving copy does not know.
+//! Tests the loss of nodes during a move, and rebuilds from a copy that does not know all nodes.
 
 use std::sync::Arc;
 
@@ -58,6 +58,15 @@ fn a_move_to_a_removed_node_fails_once_it_can_be_rolled_back() {
     update.fail_moves_to(&update.topology.stranded_move_targets()).unwrap();
     let operation = &update.topology.operations[&OperationId(1)];
     assert!(operation.cancelled && operation.target_lost && update.topology.stranded_move_targets().is_empty());
+}
+
+#[test]
+fn a_failed_move_takes_along_a_later_one_to_its_source() {
+    let mut update = moving(MoveState::CatchingUp);
+    let later = update.begin_move(&move_request(2, 1)).unwrap();
+    update.fail_moves_to(&[NodeId(4)].into()).unwrap();
+    assert!(update.topology.operations[&later.id].cancelled);
+    assert_eq!(update.topology.layout().shards[&SHARD], [1, 2, 3].map(NodeId));
 }
 
 #[test]
