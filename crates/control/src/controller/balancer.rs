@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use baton_model::ids::NodeId;
 use baton_placement::balancer::{BalancerAction, BalancerState, ClusterView};
@@ -19,6 +19,9 @@ use crate::system::update::splitting::SplitTarget;
 
 /// Much shorter than the minimum `patience_ms`, the time for which a problem must last before the balancer acts.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// An idle round rests for this many times its planning, which takes a tenth of a second with 100 nodes.
+const REST_FACTOR: u32 = 20;
 
 /// The name under which the balancer's moves are recorded.
 pub(super) const AUDIT_ACTOR: &str = "balancer";
@@ -44,6 +47,7 @@ pub async fn balance(system: Arc<SystemGroup>) {
 
 /// Starts what is due now, if anything.
 async fn act(system: &SystemGroup, topology: &Topology, led_for: Duration, state: &mut BalancerState) {
+    let began = Instant::now();
     let layout = topology.observed_layout(system.observed(topology));
     let split = system.next_split(topology, &layout);
     let view = ClusterView {
@@ -54,8 +58,10 @@ async fn act(system: &SystemGroup, topology: &Topology, led_for: Duration, state
             || topology.splits.values().any(|split| !split.state.is_finished()),
         split: split.map(|split| split.shard),
     };
+    let action = state.evaluate(led_for, topology.balancer.patience(), view);
+    let rest = began.elapsed() * REST_FACTOR;
     let call = |action: String| AuditedCall::new(action, &AuditActor::component(AUDIT_ACTOR));
-    let started = match (state.evaluate(led_for, topology.balancer.patience(), view), split) {
+    let started = match (action, split) {
         (Some(BalancerAction::Move { lost, scope }), _) => {
             let balance = |update: &mut TopologyUpdate| Ok(update.balance(&lost, scope, AUDIT_ACTOR)?.len());
             system.administer(call(audit_action(&lost)), balance).await
@@ -67,7 +73,7 @@ async fn act(system: &SystemGroup, topology: &Topology, led_for: Duration, state
             };
             system.administer(call(format!("split shard {shard}, because {reason}")), split).await
         }
-        _ => return,
+        _ => return sleep(rest.min(topology.balancer.patience() / 10)).await,
     };
     match started {
         Ok(operations) => tracing::info!(operations, "the balancer started operations"),
