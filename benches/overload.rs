@@ -251,7 +251,7 @@ impl EventLoad {
                 }
             }
             Ok(Err(status)) => {
-                count(format!("call failed ({:?}: {:.50})", status.code(), status.message()), size.events)
+                count(format!("call failed ({:?}: {:.50})", status.code(), status.message()), size.events);
             }
             Err(_) => count("no response".to_owned(), size.events),
         }

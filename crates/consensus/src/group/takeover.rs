@@ -7,6 +7,7 @@
 //! they may have applied entries that the new log lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
@@ -40,7 +41,7 @@ pub struct TakeoverError {
 }
 
 impl TakeoverError {
-    fn new(reason: impl ToString) -> Self {
+    fn new(reason: impl Display) -> Self {
         Self { reason: reason.to_string() }
     }
 }
