@@ -218,7 +218,7 @@ impl SystemGroup {
             return Ok(());
         }
         let reason = "some nodes run a release that does not support this feature: upgrade all nodes and remove \
-                      `cluster.format_max`";
+                      `cluster.format_max`. A member that is down also holds the format back";
         Err(QueryError::FailedPrecondition { reason: reason.to_owned() })
     }
 
