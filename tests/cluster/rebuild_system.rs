@@ -98,6 +98,7 @@ impl Disaster {
         let preview =
             eventually("there is a plan", async || operator.try_run("cluster rebuild system").await.ok()).await;
         assert!(preview.contains("and erasures after") && preview.contains("Nothing was changed"), "{preview}");
+        assert!(preview.contains("Surviving nodes: "), "{preview}");
         let refusal = operator.try_run("cluster rebuild system --confirm remove-nodes-9").await.unwrap_err();
         assert!(refusal.contains("does not match"), "{refusal}");
         let confirm = format!("cluster rebuild system --confirm {}", preview.rsplit(' ').next().unwrap());

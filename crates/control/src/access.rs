@@ -249,10 +249,14 @@ impl Gatekeeper for NodeGatekeeper {
         let own = topology.nodes.get(&node).map(|record| record.peer_address.clone());
         let Some(address) = own.or_else(|| self.reported_nodes.borrow().get(&node).cloned()) else {
             self.unknown_node_called.notify_one();
-            if let Some(gate) = self.restore_gate.get() {
-                gate.record_unknown_caller(node);
-            }
-            return NodeListing::Unknown;
+            let Some(system) = self.restore_gate.get().and_then(RestoreGate::system) else {
+                return NodeListing::Unknown;
+            };
+            system.peers().record_call(node);
+            // Without a quorum, no member may be left to vouch for a newer node. The cluster's CA has done so by
+            // issuing a certificate for its id.
+            let is_trusted = self.cluster_ca().is_some() && system.leader().is_none();
+            return if is_trusted { NodeListing::Member(node_host(node)) } else { NodeListing::Unknown };
         };
         NodeListing::Member(if self.cluster_ca().is_some() { node_host(node) } else { address })
     }

@@ -1,6 +1,6 @@
 //! The memory that all requests in flight on one port may take together.
 //!
-//! Small requests have a share of their own, so a single event or an unsubscribe never competes with large batches. A
+//! Small requests have a share of their own, so an ordinary event or an unsubscribe never competes with batches. A
 //! request that does not fit is refused and never queued, because its unread bytes would block the other requests on
 //! its HTTP/2 connection.
 

@@ -4,7 +4,6 @@
 use std::sync::{Arc, Weak};
 
 use baton_config::Config;
-use baton_model::ids::NodeId;
 use baton_wire::pb::admin::v1::RestoreWait;
 
 use crate::system::SystemGroup;
@@ -26,11 +25,9 @@ impl RestoreGate {
         self.system.upgrade().is_some_and(|system| system.is_removed())
     }
 
-    /// Notes a call from a node that the topology lacks. Over TLS it is refused, and so reaches no handler.
-    pub(super) fn record_unknown_caller(&self, node: NodeId) {
-        if let Some(system) = self.system.upgrade() {
-            system.peers().record_call(node);
-        }
+    /// Returns the system group, unless the node is stopping.
+    pub(super) fn system(&self) -> Option<Arc<SystemGroup>> {
+        self.system.upgrade()
     }
 
     /// Why the gate is closed, if it is.

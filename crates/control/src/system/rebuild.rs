@@ -7,6 +7,7 @@
 //!
 //! A group that still has its majority is left alone. Both groups then choose their voters as usual.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -47,7 +48,8 @@ impl SystemGroup {
         let topology = self.topology();
         if let Some(newer) = self.peers.newer_caller(&topology) {
             return Err(ClusterError::refused(format!(
-                "node {newer} is running, and joined after the last write that node {} has: ask node {newer} instead",
+                "node {newer} is running, and joined after the last write that node {} has: ask node {newer} instead. \
+                 If it cannot reach this node, stop it, which gives up the later writes",
                 self.node
             )));
         }
@@ -76,10 +78,10 @@ impl SystemGroup {
             return Ok(SystemRebuildPlan { record, steps: Vec::new() });
         }
         check_losses(&topology, &observed)?;
-        if !survivors.contains_key(&RaftGroup::System) {
+        if let Entry::Vacant(system) = survivors.entry(RaftGroup::System) {
             let controller =
                 self.leader().ok_or_else(|| ClusterError::unavailable("the system group has no leader"))?;
-            survivors.insert(RaftGroup::System, controller);
+            system.insert(controller);
         }
         let lost: BTreeSet<NodeId> = observed.unreachable.into_iter().chain(record.lost_nodes).collect();
         record.lost_nodes = lost.into_iter().collect();

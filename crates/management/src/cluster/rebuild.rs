@@ -95,7 +95,16 @@ impl ClusterService {
                 .filter(|done| done.confirmation == *confirmation)
                 .ok_or_else(|| ClusterError::refused(reason))?);
         }
-        let rebuild = system_rebuild_to_pb(&record, !confirmation.is_empty());
+        let mut rebuild = system_rebuild_to_pb(&record, !confirmation.is_empty());
+        if !rebuild.started {
+            let topology = self.system.topology();
+            let survivors = topology.nodes.keys().filter(|node| !record.lost_nodes.contains(node));
+            rebuild.warning = format!(
+                "{}\nSurviving nodes: {}. If any other node is running, do not confirm, and ask that node instead.",
+                rebuild.warning,
+                Vec::from_iter(survivors.map(ToString::to_string)).join(", ")
+            );
+        }
         if rebuild.started && rebuild.confirmation != *confirmation {
             let reason = "the confirmation does not match: run `baton cluster rebuild system` to get it";
             return Err(ClusterError::refused(reason).into());
