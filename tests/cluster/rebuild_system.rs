@@ -119,8 +119,8 @@ impl Disaster {
         }
     }
 
-    /// All nodes then crash. The old ones must remember their removal while no survivor can tell them, and the survivors
-    /// must find the rebuild on their disks while the old nodes are running.
+    /// All nodes then crash. The old ones must remember their removal while no survivor can tell them, and the
+    /// survivors must find the rebuild on their disks while the old nodes are running.
     async fn return_old_disks(&mut self) {
         let cluster = &mut self.fixture.cluster;
         for number in &self.lost {

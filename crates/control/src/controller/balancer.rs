@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use baton_model::ids::NodeId;
 use baton_placement::balancer::{BalancerAction, BalancerState, ClusterView};
 use baton_placement::split::PlannedSplit;
 use baton_rpc::audit_actor::AuditActor;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::system::SystemGroup;
 use crate::system::audit::AuditedCall;
