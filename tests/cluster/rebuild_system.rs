@@ -1,14 +1,15 @@
 //! The majority of the voters is lost, and the survivors rebuild the system group and the suppression list. The old
 //! disks then return together, so that they are a majority of the old groups.
 
-use baton_local_cluster::ElectionTimeouts;
+use baton_local_cluster::{ElectionTimeouts, LocalCluster, LocalClusterConfig};
 use baton_wire::pb::admin::v1 as admin;
 use serde_json::Value;
+use tests::binary::baton;
 use tests::caller::TestCaller;
 use tests::waiting::{eventually, eventually_within, now};
 use tokio::time::sleep;
 
-use crate::fixture::{ClusterFixture, MailRelay, READY_MAX, SETTLED_MAX};
+use crate::fixture::{ClusterFixture, MailRelay, READY_MAX, SETTLED_MAX, lock_cluster_tests};
 use crate::lifecycle::assert_removed;
 use crate::minority::{WOULD_SEND_WITHIN, wait_for_voters};
 use crate::replacement::number_of;
@@ -21,6 +22,37 @@ async fn two_survivors_of_five_rebuild_the_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_survivor_of_three_rebuilds_the_cluster() {
     Box::pin(lose_and_rebuild(3)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stale_survivor_gives_way_to_a_node_that_it_has_never_heard_of() {
+    let _turn = lock_cluster_tests().await;
+    let config = LocalClusterConfig {
+        secured: true,
+        late_nodes: 1,
+        shard_count: 1,
+        elections: Some(ElectionTimeouts::RELAXED),
+        ..LocalClusterConfig::temporary(baton(), 4)
+    };
+    let mut cluster = LocalCluster::start(config).await.unwrap();
+    let [first, stale, newer] = [1, 3, 4].map(|number| TestCaller::new(cluster.node(number).socket()));
+    cluster.node_mut(3).kill().await.unwrap();
+    cluster.node_mut(4).start().unwrap();
+    cluster.node_mut(4).wait_until_ready(READY_MAX).await.unwrap();
+    first.run("suppression add ada@example.com").await;
+    let has_opt_out = async |node: &TestCaller| node.try_run("suppression list").await.ok()?.find("ada@example.com");
+    eventually("the new node has the opt-out", async || has_opt_out(&newer).await).await;
+    for number in [1, 2] {
+        cluster.node_mut(number).kill().await.unwrap();
+    }
+    cluster.node_mut(3).start().unwrap();
+
+    let rebuild = "cluster rebuild system";
+    eventually("the stale node refuses", async || stale.try_run(rebuild).await.err()?.find("ask node 4")).await;
+    let has_both = |preview: &String| preview.contains(", 4. If any other node");
+    let preview = eventually("both survive", async || newer.try_run(rebuild).await.ok().filter(has_both)).await;
+    newer.run(&format!("{rebuild} --confirm {}", preview.rsplit(' ').next().unwrap())).await;
+    eventually("the stale node has the opt-out", async || has_opt_out(&stale).await).await;
 }
 
 /// A cluster of two shards that has lost the majority of its nodes.
