@@ -62,7 +62,7 @@ struct Options {
     #[arg(long, default_value_t = 256)]
     customer_mib: u32,
     /// Memory that a node may use in addition
-    #[arg(long, default_value_t = 500)]
+    #[arg(long, default_value_t = 750)]
     overhead_mib: u32,
     /// Keep the logs and the data of the nodes
     #[arg(long)]

@@ -5,13 +5,22 @@
 //! its HTTP/2 connection.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// The share of large requests: twelve of the largest. While a request is handled, it takes a few times its size.
 const LARGE_BYTES_MAX: usize = 48 << 20;
 
 /// The share of small requests: about four thousand calls with one event each.
 const SMALL_BYTES_MAX: usize = 32 << 20;
+
+/// A large request that takes longer has waited in a queue.
+const SLOW_AFTER: Duration = Duration::from_secs(1);
+
+/// This much keeps a node busy whose requests are slow.
+const CONGESTED_BYTES: usize = 4 << 20;
 
 /// The budget of one port. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -21,6 +30,8 @@ pub struct RequestBudget(Arc<Usage>);
 struct Usage {
     small: AtomicUsize,
     large: AtomicUsize,
+    /// Whether the large request that ended last was slow.
+    is_slow: AtomicBool,
 }
 
 /// One request's part of a budget, which is returned when it is dropped.
@@ -28,6 +39,7 @@ struct Usage {
 pub struct Reservation {
     budget: RequestBudget,
     bytes: usize,
+    began: Instant,
 }
 
 impl RequestBudget {
@@ -37,7 +49,15 @@ impl RequestBudget {
 
     /// Returns an empty reservation.
     pub fn reserve(&self) -> Reservation {
-        Reservation { budget: self.clone(), bytes: 0 }
+        Reservation { budget: self.clone(), bytes: 0, began: Instant::now() }
+    }
+
+    /// Returns whether a new request of this size would only lengthen a queue. On a slow machine, the whole budget is
+    /// more work than can be done before the calls time out.
+    pub fn is_congested_for(&self, bytes: usize) -> bool {
+        bytes > Self::SMALL_REQUEST_BYTES_MAX
+            && self.0.is_slow.load(Ordering::Relaxed)
+            && self.0.large.load(Ordering::Relaxed) >= CONGESTED_BYTES
     }
 
     /// Returns the usage and the limit of the share for a request of this size.
@@ -72,6 +92,9 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
+        if self.bytes > RequestBudget::SMALL_REQUEST_BYTES_MAX {
+            self.budget.0.is_slow.store(self.began.elapsed() > SLOW_AFTER, Ordering::Relaxed);
+        }
         self.budget.share(self.bytes).0.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
@@ -95,5 +118,24 @@ mod tests {
         assert_eq!(small.len(), SMALL_BYTES_MAX / SMALL);
         drop((large, small));
         assert!(take(LARGE_BYTES_MAX).is_some() && take(SMALL).is_some());
+    }
+
+    #[test]
+    fn large_requests_are_shed_while_they_are_slow_and_others_wait() {
+        const LARGE: usize = RequestBudget::SMALL_REQUEST_BYTES_MAX + 1;
+        let budget = RequestBudget::default();
+        let take = |bytes, age| {
+            let mut reservation = budget.reserve();
+            reservation.began -= age;
+            assert!(reservation.grow_to(bytes));
+            reservation
+        };
+        drop(take(LARGE, 2 * SLOW_AFTER));
+        assert!(!budget.is_congested_for(LARGE), "nothing waits");
+        let _waiting = take(CONGESTED_BYTES, Duration::ZERO);
+        drop(take(1, Duration::ZERO));
+        assert!(budget.is_congested_for(LARGE) && !budget.is_congested_for(LARGE - 1));
+        drop(take(LARGE, Duration::ZERO));
+        assert!(!budget.is_congested_for(LARGE), "the last one was quick");
     }
 }

@@ -48,8 +48,11 @@ impl CallMemory {
     /// Takes more memory for the newest message, whose length was not declared.
     pub(super) fn grow_to(&self, length: usize) -> Result<(), Status> {
         let mut messages = self.messages();
-        let bytes = length.min(REQUEST_BYTES_MAX) + if messages.len() == 1 { CALL_BYTES } else { MESSAGE_BYTES };
-        if messages.back_mut().is_some_and(|reservation| reservation.grow_to(bytes)) {
+        let is_only = messages.len() == 1;
+        let bytes = length.min(REQUEST_BYTES_MAX) + if is_only { CALL_BYTES } else { MESSAGE_BYTES };
+        // A stream that has messages in flight is slowed down by its own window instead.
+        let is_shed = is_only && self.budget.is_congested_for(bytes);
+        if !is_shed && messages.back_mut().is_some_and(|reservation| reservation.grow_to(bytes)) {
             return Ok(());
         }
         messages.pop_back();
