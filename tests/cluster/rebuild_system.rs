@@ -190,7 +190,7 @@ impl Disaster {
 
         operator.run("cluster release --yes").await;
         let program = self.fixture.operator(&self.survivors[..1]);
-        let repeated = program.post("/baton.admin.v1.ClusterService/ReleaseRestore", "{}").await;
+        let repeated = program.post("/baton.admin.v1.ClusterService/ReleaseRestore", r#"{"by": "ada"}"#).await;
         assert_eq!(repeated.status, 200, "{repeated:?}");
         for (customer, state) in
             [(&self.opted_out, "failed"), (&self.waiting, "accepted"), (&self.reminded, "accepted")]
