@@ -174,9 +174,10 @@ impl EventRouter {
                 BatchResults { results, hints: Vec::new() }
             }
             LeaderRoute::Peer(node) => self.forward(node, &shards, events, when_parked, deadline).await,
-            LeaderRoute::NoLeader { after, .. } => {
-                BatchResults { results: no_leader_results(&customer_ids(&events), after), hints: Vec::new() }
-            }
+            LeaderRoute::NoLeader { after, .. } => BatchResults {
+                results: retry_results(&customer_ids(&events), RetryReason::NoLeader, after),
+                hints: Vec::new(),
+            },
         }
     }
 
@@ -209,7 +210,7 @@ impl EventRouter {
             // `Ingest` returns an error only if it attempted no event, so none was accepted.
             Err(error @ (PeerError::Unreachable { .. } | PeerError::Remote(_) | PeerError::NoLeader { .. })) => {
                 tracing::debug!(%error, events = customers.len(), "failed to forward events");
-                no_leader_results(&customers, RETRY_WITHOUT_LEADER)
+                retry_results(&customers, error.retry_reason(), RETRY_WITHOUT_LEADER)
             }
         };
         BatchResults { results, hints: Vec::new() }
@@ -238,13 +239,13 @@ fn customer_ids(events: &[IngestEvent]) -> Vec<CustomerId> {
     events.iter().map(|event| event.customer.clone()).collect()
 }
 
-/// Returns `Retry` results for events that certainly reached no leader. `customers` has one entry per event. A
-/// customer's first event gets the reason `NoLeader`, and their later ones `Predecessor`.
-fn no_leader_results(customers: &[CustomerId], after: Duration) -> Vec<EventOutcome> {
+/// Returns `Retry` results for events that certainly reached no shard. `customers` has one entry per event. A
+/// customer's first event gets `reason`, and their later ones `Predecessor`.
+fn retry_results(customers: &[CustomerId], reason: RetryReason, after: Duration) -> Vec<EventOutcome> {
     let mut seen = BTreeSet::new();
     let result = |customer| {
         let first = seen.insert(customer);
-        let reason = if first { RetryReason::NoLeader } else { RetryReason::Predecessor };
+        let reason = if first { reason } else { RetryReason::Predecessor };
         EventOutcome::Retry { reason, after }
     };
     customers.iter().map(result).collect()

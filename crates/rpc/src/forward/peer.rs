@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use baton_model::ids::NodeId;
 use baton_net::was_not_sent;
+use baton_ports::events::RetryReason;
 use baton_ports::routing::PeerNode;
 use baton_telemetry::trace::Trace;
 use tonic::transport::Channel;
@@ -66,6 +67,16 @@ pub enum PeerError {
     },
 }
 
+impl PeerError {
+    /// Returns what to tell the sender of an event that the other node has not attempted.
+    pub(crate) fn retry_reason(&self) -> RetryReason {
+        match self {
+            Self::Remote(status) if status.code() == Code::ResourceExhausted => RetryReason::ShardBusy,
+            _ => RetryReason::NoLeader,
+        }
+    }
+}
+
 impl PeerClient {
     /// Calls the node with the time left until `deadline` as the timeout. The node reserves a margin of it for the
     /// response.
@@ -121,11 +132,22 @@ impl PeerClient {
 
 #[cfg(test)]
 mod tests {
-    //! Tests the classification of statuses that have no details.
+    //! Tests the classification of statuses.
+
+    use baton_model::access::AccessError;
 
     use super::*;
+    use crate::status::RpcError;
     use crate::tests::fake_cluster::peer_node;
     use crate::tests::peers::{CLUSTER, channels};
+
+    #[tokio::test]
+    async fn an_overloaded_leader_is_busy_and_not_missing() {
+        let peer = PeerClient { node: peer_node(2, "peer-2:7401"), peers: channels(CLUSTER) };
+        let reason = |refusal| peer.classify_status(&RpcError::Access(refusal).into()).retry_reason();
+        assert_eq!(reason(AccessError::Memory), RetryReason::ShardBusy);
+        assert_eq!(reason(AccessError::Removed), RetryReason::NoLeader);
+    }
 
     #[tokio::test]
     async fn an_unimplemented_call_is_not_an_unknown_outcome() {
