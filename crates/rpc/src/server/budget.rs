@@ -41,6 +41,10 @@ impl CallMemory {
 
     /// Takes the memory for the next message. A length above the limit of a request is refused later, for that reason.
     pub(super) fn reserve(&self, length: usize) -> Result<(), Status> {
+        // A stream that has messages in flight is slowed down by its own window instead.
+        if self.messages().is_empty() && self.budget.is_congested_for(length.saturating_add(CALL_BYTES)) {
+            return Err(self.refuse());
+        }
         self.messages().push_back(self.budget.reserve());
         self.grow_to(length)
     }
@@ -48,16 +52,17 @@ impl CallMemory {
     /// Takes more memory for the newest message, whose length was not declared.
     pub(super) fn grow_to(&self, length: usize) -> Result<(), Status> {
         let mut messages = self.messages();
-        let is_only = messages.len() == 1;
-        let bytes = length.min(REQUEST_BYTES_MAX) + if is_only { CALL_BYTES } else { MESSAGE_BYTES };
-        // A stream that has messages in flight is slowed down by its own window instead.
-        let is_shed = is_only && self.budget.is_congested_for(bytes);
-        if !is_shed && messages.back_mut().is_some_and(|reservation| reservation.grow_to(bytes)) {
+        let bytes = length.min(REQUEST_BYTES_MAX) + if messages.len() == 1 { CALL_BYTES } else { MESSAGE_BYTES };
+        if messages.back_mut().is_some_and(|reservation| reservation.grow_to(bytes)) {
             return Ok(());
         }
         messages.pop_back();
+        Err(self.refuse())
+    }
+
+    fn refuse(&self) -> Status {
         self.gatekeeper.count_refusal(AccessError::Memory.reason());
-        Err(RpcError::Access(AccessError::Memory).into())
+        RpcError::Access(AccessError::Memory).into()
     }
 
     /// Returns the memory of a stream's oldest message, which has been handled.
