@@ -49,7 +49,7 @@ async fn a_stale_survivor_gives_way_to_a_node_that_it_has_never_heard_of() {
 
     let rebuild = "cluster rebuild system";
     eventually("the stale node refuses", async || stale.try_run(rebuild).await.err()?.find("ask node 4")).await;
-    let has_both = |preview: &String| preview.contains(", 4. If any other node");
+    let has_both = |preview: &String| preview.contains(", 4. If any other") && preview.contains("and erasures after");
     let preview = eventually("both survive", async || newer.try_run(rebuild).await.ok().filter(has_both)).await;
     newer.run(&format!("{rebuild} --confirm {}", preview.rsplit(' ').next().unwrap())).await;
     eventually("the stale node has the opt-out", async || has_opt_out(&stale).await).await;
@@ -127,9 +127,11 @@ impl Disaster {
             self.assert_nothing_is_sent().await;
         }
         let operator = &self.operator;
-        let preview =
-            eventually("there is a plan", async || operator.try_run("cluster rebuild system").await.ok()).await;
-        assert!(preview.contains("and erasures after") && preview.contains("Nothing was changed"), "{preview}");
+        // A survivor that led one of the groups believes in its quorum for a moment longer.
+        let has_both = |preview: &String| preview.contains("and erasures after") && preview.contains("Kill switches");
+        let plan = async || operator.try_run("cluster rebuild system").await.ok().filter(has_both);
+        let preview = eventually("the plan covers both groups", plan).await;
+        assert!(preview.contains("Nothing was changed"), "{preview}");
         assert!(preview.contains("Surviving nodes: "), "{preview}");
         let refusal = operator.try_run("cluster rebuild system --confirm remove-nodes-9").await.unwrap_err();
         assert!(refusal.contains("does not match"), "{refusal}");
