@@ -70,7 +70,7 @@ pub(crate) async fn run_cli(command: &str, endpoint: &str) -> String {
 }
 
 /// Normalises output for comparison. Times, the cluster id, addresses and the order in which nodes joined differ
-/// between runs.
+/// between runs. So does a plan's version, which counts each step of a move that has reordered a shard's replicas.
 fn normalised_lines(text: &str) -> Vec<String> {
     let word = |word: &str| {
         let bare = word.trim_end_matches(':');
@@ -82,5 +82,6 @@ fn normalised_lines(text: &str) -> Vec<String> {
         ];
         kinds.iter().find(|(is, _)| *is).map_or(word, |(_, kind)| kind).to_owned()
     };
-    text.lines().map(|line| line.split_whitespace().map(word).collect::<Vec<_>>().join(" ")).collect()
+    let lines = text.lines().map(|line| line.split_once("apply-plan --version").map_or(line, |(start, _)| start));
+    lines.map(|line| line.split_whitespace().map(word).collect::<Vec<_>>().join(" ")).collect()
 }
