@@ -3,8 +3,8 @@
 //!
 //! The replica is handed entries as if a leader of a much later term had committed them. That commits all of its log,
 //! because a lost leader may have acknowledged any of it. The caller must choose the survivor with the latest last
-//! entry, whose log contains all that the others have applied. It must also keep the lost members out for good, because
-//! they may have applied entries that the new log lacks.
+//! entry, whose log contains all that the others have applied. It must also exclude the lost members permanently,
+//! because they may have applied entries that the new log lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -49,7 +49,7 @@ impl SystemGroup {
         if let Some(newer) = self.peers.newer_caller(&topology) {
             return Err(ClusterError::refused(format!(
                 "node {newer} is running, and joined after the last write that node {} has: ask node {newer} instead. \
-                 If it cannot reach this node, stop it, which gives up the later writes",
+                 If node {newer} cannot reach this node, stop node {newer} and try again here, which loses its later writes",
                 self.node
             )));
         }
@@ -161,7 +161,7 @@ impl SystemGroup {
     }
 }
 
-/// Checks that the unreachable nodes can be removed for good.
+/// Checks that the unreachable nodes can be removed permanently.
 fn check_losses(topology: &Topology, observed: &ObservedState) -> Result<(), ClusterError> {
     if topology.format() < Some(DataFormat::UNATTENDED) {
         return Err(ClusterError::refused("this needs data format 11: bring the nodes back, or restore a backup"));

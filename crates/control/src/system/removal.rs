@@ -47,7 +47,7 @@ impl SystemGroup {
     /// Waits for this node's removal, and records it on disk.
     ///
     /// The polls of the members reveal a removal too, but an old disk may know only members that are gone as well.
-    /// While any is unreachable, the seeds that are no members are therefore asked.
+    /// While any is unreachable, the seeds that are not members are therefore asked.
     pub async fn watch_removal(self: Arc<Self>, seeds: Vec<String>, directory: PathBuf) -> io::Result<()> {
         while !self.is_removed() {
             sleep(POLL_INTERVAL).await;

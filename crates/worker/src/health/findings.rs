@@ -92,7 +92,7 @@ impl NodeVitals {
             let topology = system.topology();
             let blocking = system.silent_nodes(&topology).into_iter().filter(|_| system.format() < DataFormat::NEWEST);
             warnings.extend(blocking.filter(|node| topology.replica_count(*node) == 0).map(|node| {
-                format!("the data format cannot rise while node {node} is down: start it, or run `baton cluster remove {node}`")
+                format!("the cluster cannot switch to the new data format while node {node} is down: start it, or run `baton cluster remove {node}`")
             }));
             warnings.extend(system.topology().keyring.keys.values().filter_map(|key| expiring_key(key, system.now())));
         }

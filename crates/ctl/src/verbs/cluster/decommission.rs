@@ -59,7 +59,7 @@ impl ClusterDecommissionArgs {
                 }
                 left => (
                     CliExit::Incomplete,
-                    format!("{} not removed after {max:?}: see `baton cluster status`", name(&left)),
+                    format!("the cluster still has {} after {max:?}: see `baton cluster status`", name(&left)),
                 ),
             },
         };

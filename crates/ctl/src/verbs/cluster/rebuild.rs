@@ -73,7 +73,7 @@ async fn rebuild_system(
     } else {
         let lost: Vec<_> = rebuild.lost_nodes.iter().map(|node| format!("node {node}")).collect();
         format!(
-            "Nothing was changed. First make sure that no process runs as {}: the rebuild removes them for good.\n\
+            "Nothing was changed. First make sure that no process runs as {}: the rebuild removes them permanently.\n\
              To rebuild: baton cluster rebuild system --confirm {}",
             lost.join(" or "),
             rebuild.confirmation

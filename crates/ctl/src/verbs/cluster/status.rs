@@ -41,7 +41,9 @@ fn node(node: &admin::Node) -> [String; 9] {
     };
     let state = if node.duty.is_empty() { state } else { format!("{state}; {}", node.duty) };
     let state = match node.removal_time {
-        Some(time) => format!("{state}; lost, and removed from {} once it has no replicas", format_time(Some(time))),
+        Some(time) => {
+            format!("{state}; lost, and will be removed after {} if it has no replicas", format_time(Some(time)))
+        }
         None => state,
     };
     let voter = if node.voter { "yes" } else { "no" }.to_owned();
