@@ -3,9 +3,12 @@
 //! Small requests have a share of their own, so an ordinary event or an unsubscribe never competes with batches. A
 //! request that does not fit is refused and never queued, because its unread bytes would block the other requests on
 //! its HTTP/2 connection.
+//!
+//! On a slow machine, the whole budget is more work than can be done before the calls time out. New large requests are
+//! therefore shed above a *window*, which shrinks with each slow request and grows with each quick one.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -19,19 +22,19 @@ const SMALL_BYTES_MAX: usize = 32 << 20;
 /// A large request that takes longer has waited in a queue.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 
-/// This much keeps a node busy whose requests are slow.
-const CONGESTED_BYTES: usize = 4 << 20;
+/// The smallest window. It keeps a node busy whose requests are slow.
+const WINDOW_BYTES_MIN: usize = 1 << 20;
 
 /// The budget of one port. Clones share it.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct RequestBudget(Arc<Usage>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Usage {
     small: AtomicUsize,
     large: AtomicUsize,
-    /// Whether the large request that ended last was slow.
-    is_slow: AtomicBool,
+    window: AtomicUsize,
+    window_min: usize,
 }
 
 /// One request's part of a budget, which is returned when it is dropped.
@@ -42,22 +45,35 @@ pub struct Reservation {
     began: Instant,
 }
 
+impl Default for RequestBudget {
+    fn default() -> Self {
+        Self::with_window_min(WINDOW_BYTES_MIN)
+    }
+}
+
 impl RequestBudget {
     /// The size of the largest small request: a call with one ordinary event. Batches of dozens must not count as
     /// small.
     const SMALL_REQUEST_BYTES_MAX: usize = 12 << 10;
+
+    /// Creates a budget that sheds nothing, for requests that another node has already admitted and worked on.
+    pub fn without_window() -> Self {
+        Self::with_window_min(LARGE_BYTES_MAX)
+    }
+
+    fn with_window_min(window_min: usize) -> Self {
+        Self(Arc::new(Usage { small: 0.into(), large: 0.into(), window: LARGE_BYTES_MAX.into(), window_min }))
+    }
 
     /// Returns an empty reservation.
     pub fn reserve(&self) -> Reservation {
         Reservation { budget: self.clone(), bytes: 0, began: Instant::now() }
     }
 
-    /// Returns whether a new request of this size would only lengthen a queue. On a slow machine, the whole budget is
-    /// more work than can be done before the calls time out.
+    /// Returns whether a new request of this size would only lengthen a queue.
     pub fn is_congested_for(&self, bytes: usize) -> bool {
         bytes > Self::SMALL_REQUEST_BYTES_MAX
-            && self.0.is_slow.load(Ordering::Relaxed)
-            && self.0.large.load(Ordering::Relaxed) >= CONGESTED_BYTES
+            && self.0.large.load(Ordering::Relaxed) >= self.0.window.load(Ordering::Relaxed)
     }
 
     /// Returns the usage and the limit of the share for a request of this size.
@@ -92,10 +108,15 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
+        let others = self.budget.share(self.bytes).0.fetch_sub(self.bytes, Ordering::Relaxed) - self.bytes;
         if self.bytes > RequestBudget::SMALL_REQUEST_BYTES_MAX {
-            self.budget.0.is_slow.store(self.began.elapsed() > SLOW_AFTER, Ordering::Relaxed);
+            // No request takes the place of a slow one, and two take that of a quick one.
+            let is_slow = self.began.elapsed() > SLOW_AFTER;
+            let Usage { window, window_min, .. } = &*self.budget.0;
+            window.update(Ordering::Relaxed, Ordering::Relaxed, |bytes| {
+                if is_slow { bytes.min(others) } else { bytes + self.bytes }.clamp(*window_min, LARGE_BYTES_MAX)
+            });
         }
-        self.budget.share(self.bytes).0.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
@@ -121,21 +142,28 @@ mod tests {
     }
 
     #[test]
-    fn large_requests_are_shed_while_they_are_slow_and_others_wait() {
+    fn the_window_shrinks_with_slow_requests_and_grows_with_quick_ones() {
         const LARGE: usize = RequestBudget::SMALL_REQUEST_BYTES_MAX + 1;
-        let budget = RequestBudget::default();
-        let take = |bytes, age| {
+        let take = |budget: &RequestBudget, bytes, age| {
             let mut reservation = budget.reserve();
             reservation.began -= age;
             assert!(reservation.grow_to(bytes));
             reservation
         };
-        drop(take(LARGE, 2 * SLOW_AFTER));
+        let budget = RequestBudget::default();
+        drop(take(&budget, LARGE, 2 * SLOW_AFTER));
         assert!(!budget.is_congested_for(LARGE), "nothing waits");
-        let _waiting = take(CONGESTED_BYTES, Duration::ZERO);
-        drop(take(1, Duration::ZERO));
+        let _waiting = take(&budget, WINDOW_BYTES_MIN + LARGE, Duration::ZERO);
+        drop(take(&budget, 1, Duration::ZERO));
         assert!(budget.is_congested_for(LARGE) && !budget.is_congested_for(LARGE - 1));
-        drop(take(LARGE, Duration::ZERO));
-        assert!(!budget.is_congested_for(LARGE), "the last one was quick");
+        drop(take(&budget, LARGE, Duration::ZERO));
+        assert!(budget.is_congested_for(LARGE), "one quick request does not open the whole budget");
+        drop(take(&budget, LARGE, Duration::ZERO));
+        assert!(!budget.is_congested_for(LARGE));
+
+        let for_peers = RequestBudget::without_window();
+        let _waiting = take(&for_peers, LARGE_BYTES_MAX / 2, Duration::ZERO);
+        drop(take(&for_peers, LARGE, 2 * SLOW_AFTER));
+        assert!(!for_peers.is_congested_for(LARGE));
     }
 }

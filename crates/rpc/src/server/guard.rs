@@ -68,7 +68,11 @@ impl AccessGuard {
     }
 
     pub(super) fn wrap(self, routes: Routes) -> GuardedRoutes {
-        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budgets: Arc::default() }
+        let budgets = match self {
+            Self::Clients(..) => PortBudgets::default(),
+            Self::Peers(_) => PortBudgets { services: RequestBudget::without_window(), ..PortBudgets::default() },
+        };
+        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budgets: Arc::new(budgets) }
     }
 
     /// Serves `routes` behind this guard until the server shuts down.
