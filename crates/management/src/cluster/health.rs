@@ -13,7 +13,7 @@ use tonic::{Request, Response};
 
 use super::ClusterService;
 
-/// How long the sources and the statistics may take. Health is reported without them after that.
+/// How long the sources and the statistics may take. Health then warns that it lacks them.
 const DETAILS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 impl ClusterService {
@@ -24,8 +24,13 @@ impl ClusterService {
             details.run(self.sources.list(Request::new(pb::ListSourcesRequest::default()))),
             details.run(self.journeys.stats(Request::new(pb::StatsRequest { days: 2, ..Default::default() }))),
         );
-        let sources = sources.ok().and_then(Result::ok).map_or_default(Response::into_inner);
-        let stats = stats.ok().and_then(Result::ok).map_or_default(Response::into_inner);
-        Ok(health::report(&cluster?, &sources, &stats, self.clock.wall_now()))
+        let sources = sources.ok().and_then(Result::ok).map(Response::into_inner);
+        let stats = stats.ok().and_then(Result::ok).map(Response::into_inner);
+        let unread = [sources.is_none().then_some("sources"), stats.is_none().then_some("statistics of journeys")];
+        let now = self.clock.wall_now();
+        let mut health = health::report(&cluster?, &sources.unwrap_or_default(), &stats.unwrap_or_default(), now);
+        let warning = |what| format!("the {what} could not be read, so their problems are not shown");
+        health.warnings.extend(unread.into_iter().flatten().map(warning));
+        Ok(health)
     }
 }
