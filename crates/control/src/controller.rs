@@ -2,6 +2,7 @@
 //! split shards, balance nodes, schedule scrubs (the removal of erased data from disk) and upgrade the data format.
 
 pub mod balancer;
+mod failures;
 mod lifecycle;
 pub mod node_config;
 pub mod operations;

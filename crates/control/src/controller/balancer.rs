@@ -11,6 +11,7 @@ use baton_placement::split::PlannedSplit;
 use baton_rpc::audit_actor::AuditActor;
 use tokio::time::{Instant, sleep};
 
+use super::failures::RepeatedFailure;
 use crate::system::SystemGroup;
 use crate::system::audit::AuditedCall;
 use crate::system::topology::Topology;
@@ -29,6 +30,7 @@ pub(super) const AUDIT_ACTOR: &str = "balancer";
 /// Rebalances the cluster and repairs the replicas of lost nodes whenever this node leads the system group.
 pub async fn balance(system: Arc<SystemGroup>) {
     let mut state_by_term: Option<(u64, BalancerState)> = None;
+    let mut failure = RepeatedFailure::default();
     loop {
         sleep(POLL_INTERVAL).await;
         let topology = system.topology();
@@ -41,12 +43,18 @@ pub async fn balance(system: Arc<SystemGroup>) {
         // Observations from an earlier Raft term are discarded.
         let before = state_by_term.take().filter(|(known, _)| *known == term);
         let (_, state) = state_by_term.insert(before.unwrap_or((term, BalancerState::default())));
-        act(&system, &topology, led_for, state).await;
+        act(&system, &topology, led_for, state, &mut failure).await;
     }
 }
 
 /// Starts what is due now, if anything.
-async fn act(system: &SystemGroup, topology: &Topology, led_for: Duration, state: &mut BalancerState) {
+async fn act(
+    system: &SystemGroup,
+    topology: &Topology,
+    led_for: Duration,
+    state: &mut BalancerState,
+    failure: &mut RepeatedFailure,
+) {
     let began = Instant::now();
     let layout = topology.observed_layout(system.observed(topology));
     let split = system.next_split(topology, &layout);
@@ -75,9 +83,9 @@ async fn act(system: &SystemGroup, topology: &Topology, led_for: Duration, state
         }
         _ => return sleep(rest.min(topology.balancer.patience() / 10)).await,
     };
-    match started {
-        Ok(operations) => tracing::info!(operations, "the balancer started operations"),
-        Err(error) => tracing::debug!(%error, "the balancer could not start its operations; will retry"),
+    failure.note("start the balancer's operations", &started);
+    if let Ok(operations) = started {
+        tracing::info!(operations, "the balancer started operations");
     }
 }
 

@@ -22,6 +22,7 @@ use jiff::Timestamp;
 use tokio::time::sleep;
 
 use super::balancer::AUDIT_ACTOR;
+use super::failures::RepeatedFailure;
 use super::operations::PlacementController;
 use crate::system::audit::AuditedCall;
 use crate::system::reconcile::responsive_match_indices;
@@ -33,11 +34,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 impl PlacementController {
     /// Notes lost nodes, empties leaving ones, and removes both, until the task is dropped.
     pub async fn run_lifecycle(self) {
+        let mut failure = RepeatedFailure::default();
         loop {
             sleep(POLL_INTERVAL).await;
-            if let Err(error) = self.advance_lifecycle().await {
-                tracing::debug!(%error, "failed to continue the lifecycle of the nodes; will retry");
-            }
+            failure.note("continue the lifecycle of the nodes", &self.advance_lifecycle().await);
         }
     }
 
