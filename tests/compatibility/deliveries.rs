@@ -1,6 +1,7 @@
 //! What format 11 added, so that a message is delivered or waits.
 
 use baton_customer::{Customer, HistoryInput, HistoryRow, SectionSet, StoredCustomer, StoredSections, WaitState};
+use baton_model::send::MessageStatus;
 use baton_stats::delivery::DeliveryOutcome::{Bounced, Complained, Delivered, Sent, Undelivered};
 use baton_stats::{CounterKey, CounterKind, StatsScope};
 use baton_storage::records;
@@ -23,7 +24,7 @@ fn outcomes_and_queued_enrolments_are_counted_in_golden_bytes() {
 }
 
 #[test]
-fn reports_that_spare_the_profile_match_golden_bytes() {
+fn special_reports_match_golden_bytes() {
     let reported_at = Timestamp::UNIX_EPOCH;
     for (input, file) in [
         (
@@ -31,6 +32,16 @@ fn reports_that_spare_the_profile_match_golden_bytes() {
             "suspected-bounce-1.txt",
         ),
         (HistoryInput::ChannelLeft { send: RELEASED, reported_at, detail: "page".to_owned() }, "channel-left-1.txt"),
+        (
+            HistoryInput::MachineReport {
+                send: RELEASED,
+                status: MessageStatus::Delivered,
+                caused: MessageStatus::Clicked,
+                reported_at,
+                detail: "https://shop.example".to_owned(),
+            },
+            "machine-report-1.txt",
+        ),
     ] {
         let row = HistoryRow { input, ..attempt_without_provider() };
         let written = added(|decision| decision.history = vec![row.clone()]);

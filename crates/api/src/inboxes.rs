@@ -236,6 +236,7 @@ impl InboxService {
                         attempted: true,
                         provider: String::new(),
                         spares_profile: false,
+                        by_machine: None,
                     },
                 )
                 .await;

@@ -85,6 +85,8 @@ pub enum CustomerCommand {
         /// Whether the report leaves the profile alone. That is so for a bounce that only suggests a dead address, and
         /// for a choice about one type of channel, which its page has stored.
         spares_profile: bool,
+        /// The open or click that a link scanner or privacy proxy has caused, if the report is about one.
+        by_machine: Option<MessageStatus>,
     },
     /// Resends an accepted message, or retries a failed one.
     Resend {

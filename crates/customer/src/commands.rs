@@ -76,8 +76,12 @@ pub(crate) fn run(
         CustomerCommand::NoteOutcome { send, attempt, outcome, provider_reply } => {
             note_outcome::run(turn, send, attempt, &outcome, provider_reply)
         }
-        CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile } => {
-            report::run(turn, send, &report::ReportArgs { status, at, detail, attempted, provider, spares_profile })
+        CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile, by_machine } => {
+            report::run(
+                turn,
+                send,
+                &report::ReportArgs { status, at, detail, attempted, provider, spares_profile, by_machine },
+            )
         }
         CustomerCommand::Resend { send, new_send, enrolment_data, by, reason } => {
             resend::run(turn, send, new_send, enrolment_data, &resend::ResendArgs { by, reason })

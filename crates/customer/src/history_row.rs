@@ -13,7 +13,7 @@ use baton_model::profile::SendingPause;
 use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
-use baton_model::tracking::MACHINE_MARKS;
+use baton_model::tracking::split_machine_mark;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
@@ -106,6 +106,19 @@ pub enum HistoryInput {
         /// When they made that choice.
         reported_at: Timestamp,
         /// The description of the choice.
+        detail: String,
+    },
+    /// A link scanner or a privacy proxy has opened a message, or followed its link.
+    MachineReport {
+        /// The send.
+        send: SendId,
+        /// The status that the message gets. It is only `delivered` if the channel ignores machines.
+        status: MessageStatus,
+        /// Whether the machine has opened or clicked.
+        caused: MessageStatus,
+        /// When it did so.
+        reported_at: Timestamp,
+        /// The provider's explanation, or the clicked URL.
         detail: String,
     },
     /// Any other delivery report arrived, such as a bounce or a click.
@@ -238,7 +251,10 @@ impl HistoryRow {
     pub fn report(&self) -> Option<MessageReport<'_>> {
         let (send, status, occurred_at, detail) =
             match &self.input {
-                HistoryInput::Report { send, status, reported_at, detail } => (*send, *status, *reported_at, detail),
+                HistoryInput::Report { send, status, reported_at, detail }
+                | HistoryInput::MachineReport { send, status, reported_at, detail, .. } => {
+                    (*send, *status, *reported_at, detail)
+                }
                 HistoryInput::SuspectedBounce { send, reported_at, detail } => {
                     (*send, MessageStatus::Bounced, *reported_at, detail)
                 }
@@ -251,9 +267,12 @@ impl HistoryRow {
                 } if reason.code == ReasonCode::Unreachable => (*send, MessageStatus::Bounced, self.at, &reason.detail),
                 _ => return None,
             };
-        let marked = MACHINE_MARKS.iter().find_map(|(status, mark)| Some((*status, detail.strip_suffix(mark)?)));
-        let (by_machine, unmarked) = marked.unzip();
-        Some(MessageReport { send, status, occurred_at, detail: unmarked.unwrap_or(detail), by_machine })
+        let (detail, by_machine) = match self.input {
+            HistoryInput::MachineReport { caused, .. } => (detail.as_str(), Some(caused)),
+            _ if self.format < Some(DataFormat::ORIGINS) => split_machine_mark(detail),
+            _ => (detail.as_str(), None),
+        };
+        Some(MessageReport { send, status, occurred_at, detail, by_machine })
     }
 }
 
@@ -268,6 +287,7 @@ impl HistoryInput {
             | Self::Report { send, .. }
             | Self::SuspectedBounce { send, .. }
             | Self::ChannelLeft { send, .. }
+            | Self::MachineReport { send, .. }
             | Self::Redelivered { send, .. }
             | Self::Resent { send, .. }
             | Self::Overdue { send, .. } => Some(*send),
@@ -280,7 +300,9 @@ impl HistoryInput {
     pub fn is_activity(&self) -> bool {
         match self {
             Self::Event { .. } | Self::SetAside { event: Some(_), .. } | Self::Merge(_) | Self::Paused(_) => true,
-            Self::Report { status, .. } => matches!(status, MessageStatus::Clicked | MessageStatus::Replied),
+            Self::Report { status, .. } | Self::MachineReport { status, .. } => {
+                matches!(status, MessageStatus::Clicked | MessageStatus::Replied)
+            }
             _ => false,
         }
     }

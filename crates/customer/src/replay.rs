@@ -23,7 +23,7 @@ use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::CustomerId;
-use baton_model::tracking::StoredChoice;
+use baton_model::tracking::{StoredChoice, split_machine_mark};
 use baton_model::value::Fields;
 use jiff::{SignedDuration, Timestamp};
 
@@ -221,7 +221,7 @@ impl HistoryReplayer {
         // With the original documents a report was accepted, whatever the send's state. With others, the message may
         // never have been sent.
         let attempted = self.original_versions.is_some();
-        let report = |send, status, at, detail, spares_profile| CustomerCommand::Report {
+        let report = |send, status, at, detail, spares_profile, by_machine| CustomerCommand::Report {
             send,
             status,
             at,
@@ -229,6 +229,7 @@ impl HistoryReplayer {
             attempted,
             provider: String::new(),
             spares_profile,
+            by_machine,
         };
         let command = match input {
             HistoryInput::Event { event, traits, arrival } => self.ingest(to_incoming_event(&event, traits), arrival),
@@ -246,17 +247,23 @@ impl HistoryReplayer {
             HistoryInput::Attempted { send, outcome, provider_reply, only_noted } => {
                 self.outcome_command(send, outcome, provider_reply, only_noted)
             }
-            HistoryInput::Report { send, status, reported_at, detail } => {
-                let spares_profile = format < Some(DataFormat::ORIGINS)
-                    && status == MessageStatus::Unsubscribed
+            HistoryInput::Report { send, status, reported_at, detail } if format < Some(DataFormat::ORIGINS) => {
+                let spares_profile = status == MessageStatus::Unsubscribed
                     && StoredChoice::before_format_11(&detail) == Some(StoredChoice::Channel);
-                report(send, status, reported_at, detail, spares_profile)
+                let (detail, by_machine) = split_machine_mark(&detail);
+                report(send, status, reported_at, detail.to_owned(), spares_profile, by_machine)
+            }
+            HistoryInput::Report { send, status, reported_at, detail } => {
+                report(send, status, reported_at, detail, false, None)
+            }
+            HistoryInput::MachineReport { send, status, caused, reported_at, detail } => {
+                report(send, status, reported_at, detail, false, Some(caused))
             }
             HistoryInput::ChannelLeft { send, reported_at, detail } => {
-                report(send, MessageStatus::Unsubscribed, reported_at, detail, true)
+                report(send, MessageStatus::Unsubscribed, reported_at, detail, true, None)
             }
             HistoryInput::SuspectedBounce { send, reported_at, detail } => {
-                report(send, MessageStatus::Bounced, reported_at, detail, true)
+                report(send, MessageStatus::Bounced, reported_at, detail, true, None)
             }
             HistoryInput::Resent { send, new_send, enrolment_data, by, reason } => {
                 CustomerCommand::Resend { send, new_send, enrolment_data: Some(enrolment_data), by, reason }

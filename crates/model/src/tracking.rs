@@ -96,13 +96,16 @@ impl std::fmt::Debug for ReportOrigin {
     }
 }
 
-/// The suffixes of a report's stored detail that mark it as caused by a machine.
-pub const MACHINE_MARKS: [(MessageStatus, &str); 2] =
-    [(MessageStatus::Opened, " (machine open)"), (MessageStatus::Clicked, " (machine click)")];
+/// Returns the words that mark an open or a click as a machine's. Before data format 11, they end the report's stored
+/// detail, and nothing else records that.
+pub fn machine_mark(caused: MessageStatus) -> &'static str {
+    if caused == MessageStatus::Opened { " (machine open)" } else { " (machine click)" }
+}
 
-/// Returns whether a report's stored detail marks it as caused by a machine.
-pub fn has_machine_mark(detail: &str) -> bool {
-    MACHINE_MARKS.iter().any(|(_, mark)| detail.ends_with(mark))
+/// Splits the detail of a report from before data format 11 into its text and the status that a machine has caused.
+pub fn split_machine_mark(detail: &str) -> (&str, Option<MessageStatus>) {
+    let split = |caused| Some((detail.strip_suffix(machine_mark(caused))?, Some(caused)));
+    split(MessageStatus::Opened).or_else(|| split(MessageStatus::Clicked)).unwrap_or((detail, None))
 }
 
 /// The most characters of a link in the statistics.

@@ -295,6 +295,7 @@ impl<'s> ScenarioRunner<'s> {
             attempted: false,
             provider: String::new(),
             spares_profile: false,
+            by_machine: None,
         })
     }
 

@@ -105,6 +105,9 @@ async fn a_channel_can_ignore_clicks_by_machines() {
     eventually("the delivery", async || fixture.newest("ada").await.deliver_time).await;
     fixture.operator.run(&format!("message report ada {id} clicked --machine")).await;
     assert_eq!(fixture.newest("ada").await.open_time, None);
+    // A provider's words decide nothing.
+    let worded = json!({"customer_id": "ada", "message_id": id, "outcome": "MESSAGE_OUTCOME_DELIVERED", "detail": "x (machine click)"});
+    assert_eq!(fixture.operator.post("/baton.v1.MessageService/ReportOutcome", &worded.to_string()).await.status, 200);
     assert_eq!(fixture.operator.run("customer timeline ada").await.matches("(machine click)").count(), 1);
 
     fixture.operator.run("cluster advance-clock 2026-03-02T09:01:00Z").await;

@@ -7,7 +7,7 @@ use baton_model::history::StoredEvent;
 use baton_model::identity::merged_from;
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
-use baton_model::tracking::MACHINE_MARKS;
+use baton_model::tracking::machine_mark;
 use baton_model::value::Fields;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
@@ -111,6 +111,7 @@ fn list_name(customer: &CustomerId) -> String {
 
 fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
     let other = |summary| pb::TimelineEntry { summary, ..Default::default() };
+    let mark = row.report().and_then(|report| report.by_machine).map_or("", machine_mark);
     let fact = match row.input {
         HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } => {
             event_entry(customer, &event, &traits)
@@ -129,9 +130,8 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         HistoryInput::ChannelLeft { send, .. } => {
             routine_entry(format!("{send} was reported as unsubscribed, on its type of channel only"))
         }
-        HistoryInput::Report { send, status, detail, .. } => {
-            let mark = MACHINE_MARKS.iter().map(|(_, mark)| *mark).find(|mark| detail.ends_with(mark));
-            routine_entry(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))
+        HistoryInput::Report { send, status, .. } | HistoryInput::MachineReport { send, status, .. } => {
+            routine_entry(format!("{send} was reported as {}{mark}", status.name()))
         }
         HistoryInput::Redelivered { send, by, .. } => other(format!("{by} retried or dropped {send}")),
         HistoryInput::Resent { send, new_send, by, .. } if new_send == send.retry() => {

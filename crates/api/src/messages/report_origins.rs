@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_customer::HistoryInput;
+use baton_customer::HistoryRow;
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::ChannelKind;
-use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
 use baton_ports::errors::QueryError;
 use baton_storage::records::inputs;
@@ -71,13 +70,13 @@ impl MessageService {
         found.await.map_err(QueryError::internal)
     }
 
-    /// Marks an open or click by a machine. If its channel ignores those, it only proves the delivery. `None` if that
-    /// is already recorded.
-    pub(super) async fn with_machine_mark(
+    /// Returns the report, and the open or click in it if a machine has caused that. If its channel ignores machines,
+    /// the report only proves the delivery. `None` if that is already recorded.
+    pub(super) async fn recognise_machine(
         &self,
         mut report: OutcomeReport,
         send: &OutboundMessage,
-    ) -> Result<Option<OutcomeReport>, QueryError> {
+    ) -> Result<Option<(OutcomeReport, Option<MessageStatus>)>, QueryError> {
         let at = report.at.unwrap_or_else(|| self.clock.now());
         let mut is_machine =
             report.origin.looks_automatic(at.duration_since(send.counted_at().unwrap_or(send.decided_at)));
@@ -91,24 +90,19 @@ impl MessageService {
             report.at = Some(at);
             is_machine = self.clicks.is_in_burst(send.id, &report.detail).await;
         }
-        let mark = MACHINE_MARKS.into_iter().find(|(status, _)| is_machine && *status == report.status);
-        let Some((_, mark)) = mark else { return Ok(Some(report)) };
-        report.detail.push_str(mark);
+        let is_open = matches!(report.status, MessageStatus::Opened | MessageStatus::Clicked);
+        let caused = (is_machine && is_open).then_some(report.status);
         let library = self.definitions.newest();
-        if !library.current().taxonomy.channels.get(&send.kind.channel).is_some_and(|channel| channel.ignore_machines) {
-            return Ok(Some(report));
+        let channel = library.current().taxonomy.channels.get(&send.kind.channel);
+        if caused.is_none() || !channel.is_some_and(|channel| channel.ignore_machines) {
+            return Ok(Some((report, caused)));
         }
         let customer = report.customer.clone();
         let id = send.id;
-        let is_same = move |input: &HistoryInput| {
-            matches!(
-                input,
-                HistoryInput::Report { send, detail, .. } if *send == id && detail.ends_with(mark)
-            )
-        };
+        let is_same = move |row: &HistoryRow| row.report().is_some_and(|it| it.send == id && it.by_machine == caused);
         let is_known = self.customers.read(&report.customer, move |records| {
-            Ok(inputs(records, &customer, u64::MAX, RECENT_INPUTS)?.iter().any(|row| is_same(&row.input)))
+            Ok(inputs(records, &customer, u64::MAX, RECENT_INPUTS)?.iter().any(is_same))
         });
-        Ok((!is_known.await?).then_some(OutcomeReport { status: MessageStatus::Delivered, ..report }))
+        Ok((!is_known.await?).then_some((OutcomeReport { status: MessageStatus::Delivered, ..report }, caused)))
     }
 }

@@ -1,6 +1,6 @@
 //! Records delivery reports: what happened to a message after it was sent.
 
-use baton_customer::{CustomerCommand, HistoryInput, was_attempted};
+use baton_customer::{CustomerCommand, HistoryRow, MessageReport, was_attempted};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
@@ -9,7 +9,7 @@ use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{Category, MessageStatus, OutboundMessage, SendState};
 use baton_model::suppression::SuppressionScope;
 use baton_model::text_id::CustomerId;
-use baton_model::tracking::{OpenedBy, ReportOrigin, StoredChoice, has_machine_mark, link_name};
+use baton_model::tracking::{OpenedBy, ReportOrigin, StoredChoice, link_name};
 use baton_ports::errors::QueryError;
 use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_storage::records::inputs;
@@ -74,7 +74,7 @@ impl MessageService {
             return self.report_after_erasure(&report, no_message(report.send)).await;
         };
         let Some(report) = self.without_copies(report, &record).await? else { return Ok(()) };
-        let Some(report) = self.with_machine_mark(report, &record).await? else { return Ok(()) };
+        let Some((report, by_machine)) = self.recognise_machine(report, &record).await? else { return Ok(()) };
         let OutcomeReport { customer, send, status, at, detail, .. } = report.clone();
         if status == MessageStatus::Accepted && matches!(record.state, SendState::Accepted { .. }) {
             return Ok(());
@@ -87,7 +87,8 @@ impl MessageService {
             .filter(|_| status == MessageStatus::Clicked);
         let is_known = match link.filter(|_| is_known) {
             Some(link) => {
-                known.sections().enrolments.analytics.has_clicked(send, &link) && self.has_click(&report).await?
+                known.sections().enrolments.analytics.has_clicked(send, &link)
+                    && self.has_click(&report, by_machine).await?
             }
             None => is_known,
         };
@@ -100,7 +101,7 @@ impl MessageService {
         let ends_subscription = status == MessageStatus::Unsubscribed && is_subscribed && !is_channel_choice;
         let is_known = is_known && !ends_subscription;
         let is_first_person =
-            known.sections().ledger.sends().opened_by(&record) == Some(OpenedBy::Machine) && !has_machine_mark(&detail);
+            known.sections().ledger.sends().opened_by(&record) == Some(OpenedBy::Machine) && by_machine.is_none();
         let is_known = is_known && !(is_first_person && status != MessageStatus::Unsubscribed);
         if is_known && matches!(status, MessageStatus::Opened | MessageStatus::Clicked | MessageStatus::Unsubscribed) {
             // The first report may have failed after its decision.
@@ -131,7 +132,8 @@ impl MessageService {
         let is_lost_probe =
             status == MessageStatus::Undelivered && probed.contains(&provider) && !(is_known && stops.is_empty());
         let spares_profile = is_suspected || is_channel_choice;
-        let command = CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile };
+        let command =
+            CustomerCommand::Report { send, status, at, detail, attempted, provider, spares_profile, by_machine };
         self.customers.execute(customer, command).await?;
         self.list_own_opt_outs(&report).await?;
         if is_lost_probe && record.kind.category != Category::Marketing {
@@ -165,14 +167,15 @@ impl MessageService {
 
     /// Whether the customer's recent history has a click on exactly this URL. Statistics know only its masked name,
     /// which the links to different products can share.
-    async fn has_click(&self, report: &OutcomeReport) -> Result<bool, QueryError> {
+    async fn has_click(&self, report: &OutcomeReport, by_machine: Option<MessageStatus>) -> Result<bool, QueryError> {
         let click = report.clone();
         let search = self.customers.read(&report.customer, move |records| {
-            let is_same = |input: &HistoryInput| {
-                matches!(input, HistoryInput::Report { send, status, detail, .. }
-                    if (send, status, detail) == (&click.send, &click.status, &click.detail))
+            let is_same = |known: MessageReport<'_>| {
+                (known.send, known.status, known.detail, known.by_machine)
+                    == (click.send, click.status, &click.detail, by_machine)
             };
-            Ok(inputs(records, &click.customer, u64::MAX, CLICK_INPUTS_MAX)?.iter().any(|row| is_same(&row.input)))
+            let recent = inputs(records, &click.customer, u64::MAX, CLICK_INPUTS_MAX)?;
+            Ok(recent.iter().filter_map(HistoryRow::report).any(is_same))
         });
         search.await
     }

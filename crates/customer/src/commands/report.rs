@@ -14,7 +14,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::time::saturating_add;
-use baton_model::tracking::{OpenedBy, has_machine_mark, link_name};
+use baton_model::tracking::{OpenedBy, link_name, machine_mark};
 use baton_stats::{CounterKind, CounterValue};
 use jiff::{SignedDuration, Timestamp};
 
@@ -36,6 +36,7 @@ pub(crate) struct ReportArgs {
     pub attempted: bool,
     pub provider: String,
     pub spares_profile: bool,
+    pub by_machine: Option<MessageStatus>,
 }
 
 /// Applies a report. If the customer is parked (their decisions are suspended), only the send and the profile change,
@@ -56,12 +57,19 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     let at = report.at.min(turn.at);
     let detail = report.detail.clone();
     let spares_profile = report.spares_profile;
-    let input = match status {
-        MessageStatus::Bounced if spares_profile => HistoryInput::SuspectedBounce { send, reported_at: at, detail },
-        MessageStatus::Unsubscribed if spares_profile && turn.supports(DataFormat::ORIGINS) => {
+    let input = match (status, report.by_machine) {
+        (MessageStatus::Bounced, _) if spares_profile => {
+            HistoryInput::SuspectedBounce { send, reported_at: at, detail }
+        }
+        (MessageStatus::Unsubscribed, _) if spares_profile && turn.supports(DataFormat::ORIGINS) => {
             HistoryInput::ChannelLeft { send, reported_at: at, detail }
         }
-        _ => HistoryInput::Report { send, status, reported_at: at, detail },
+        (_, Some(caused)) if turn.supports(DataFormat::ORIGINS) => {
+            HistoryInput::MachineReport { send, status, caused, reported_at: at, detail }
+        }
+        (_, caused) => {
+            HistoryInput::Report { send, status, reported_at: at, detail: detail + caused.map_or("", machine_mark) }
+        }
     };
     turn.open_input(DecisionCause::Outcome(send), input);
     turn.count_report(send, &report.provider, status);
@@ -154,7 +162,7 @@ fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) -> bool {
     let Some(send) = turn.state.ledger.get(id) else {
         return false;
     };
-    let is_machine = has_machine_mark(&report.detail);
+    let is_machine = report.by_machine.is_some();
     let is_open = matches!(report.status, MessageStatus::Opened | MessageStatus::Clicked);
     let opener = match turn.state.ledger.sends().opened_by(&send) {
         None if is_machine => OpenedBy::Machine,

@@ -37,6 +37,7 @@ impl RecordedHistory {
                 | HistoryInput::Attempted { send, .. }
                 | HistoryInput::Report { send, .. }
                 | HistoryInput::SuspectedBounce { send, .. }
+                | HistoryInput::MachineReport { send, .. }
                 | HistoryInput::ChannelLeft { send, .. }
                 | HistoryInput::Redelivered { send, .. }
                 | HistoryInput::Overdue { send, .. } => *send = renamed(*send),

@@ -87,6 +87,7 @@ layout_enum!(HistoryInput {
     21 => Merge(step),
     22 => SuspectedBounce { send, reported_at, detail },
     23 => ChannelLeft { send, reported_at, detail },
+    24 => MachineReport { send, status, caused, reported_at, detail },
 });
 layout_struct!(ProviderReply { provider, response } without { extra_parts });
 layout_enum!(AttemptOutcome {

@@ -44,6 +44,7 @@ pub(super) fn count_changes(
     let reported = decision.history.iter().filter_map(|row| match row.input {
         HistoryInput::Report { send, .. }
         | HistoryInput::SuspectedBounce { send, .. }
+        | HistoryInput::MachineReport { send, .. }
         | HistoryInput::ChannelLeft { send, .. } => Some(send),
         _ => None,
     });

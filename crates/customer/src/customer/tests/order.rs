@@ -169,6 +169,7 @@ fn the_latest_delivery_report_determines_the_suppression_reason() {
                 attempted: false,
                 provider: String::new(),
                 spares_profile: false,
+                by_machine: None,
             });
         }
         let suppressed = fixture.customer.sections().profile.suppressed.values().next().unwrap();

@@ -193,6 +193,7 @@ fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
         attempted: false,
         provider: String::new(),
         spares_profile: false,
+        by_machine: None,
     };
     let refused = recording.apply(report);
     assert!(
@@ -277,6 +278,7 @@ fn an_unknown_message_that_is_delivered_counts_once_even_if_it_was_first_counted
             attempted: true,
             provider: String::new(),
             spares_profile: false,
+            by_machine: None,
         };
         assert_eq!(count(&mut recording, report(MessageStatus::Bounced)), [0, 0], "a bounce does not prove acceptance");
         let expected = if is_listed_as_unknown { [1, -1] } else { [0, 0] };

@@ -269,6 +269,7 @@ impl Fixture {
                 attempted: true,
                 provider: String::new(),
                 spares_profile: false,
+                by_machine: None,
             },
             10 => CustomerCommand::Pause(SendingPause { by, reason: "asked".to_owned(), since: self.at, until: None }),
             _ => CustomerCommand::Resume { by, reason: "back".to_owned() },
