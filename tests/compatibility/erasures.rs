@@ -7,7 +7,8 @@ use baton_model::access::{ApiKey, KeyHash, Keyring, Role};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
 use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
-use baton_model::suppression::{SuppressionCause, SuppressionScope};
+use baton_model::suppression::{AddressLink, SuppressionCause, SuppressionScope};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::KeyspaceName;
 use baton_shard_protocol::entry::RowWrite;
@@ -73,6 +74,17 @@ fn tombstones_and_returns_match_golden_bytes() {
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(erasures::tombstone(read.as_ref(), full.id).unwrap(), Some(full));
     assert_eq!(erasures::pending(read.as_ref()).unwrap(), [(ben, bare)].into());
+}
+
+#[test]
+fn an_exported_erasure_with_links_matches_golden_bytes() {
+    let full = full_tombstone();
+    let links = vec![AddressLink { kind: ChannelKind::Email, key: 1, until: at(1) }];
+    let record = erasures::encode_exported(&full, &links);
+    let written = vec![text(&RowWrite { key: "record".into(), value: Some(record.clone()) })];
+    assert_eq!(written, golden("exported-erasure-2.txt", &written));
+    assert_eq!(erasures::decode_exported(&record).unwrap(), (full.clone(), links));
+    assert_eq!(erasures::decode_exported(&erasures::encode(&full)).unwrap(), (full, Vec::new()));
 }
 
 #[test]

@@ -4,8 +4,8 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, ShardId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    CanonicalAddress, ImportId, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause, SuppressionScope,
-    SuppressionStatement,
+    AddressLink, CanonicalAddress, ImportId, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause,
+    SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_shard_protocol::entry::RowWrite;
@@ -116,7 +116,8 @@ fn the_record_of_an_id_matches_golden_bytes() {
         |scope, opt_out| SuppressionChange::Own(ListKey(1), OwnStatement { scope, at: Timestamp::UNIX_EPOCH, opt_out });
     let scopes = [SuppressionScope::Marketing, SuppressionScope::Purpose("ads".parse().unwrap())];
     let mut changes = Vec::from(scopes.map(|scope| own(scope, Some(StatementBasis::Live))));
-    changes.push(own(SuppressionScope::Marketing, None));
+    let links = vec![AddressLink { kind: ChannelKind::Sms, key: 2, until: Timestamp::UNIX_EPOCH }];
+    changes.extend([own(SuppressionScope::Marketing, None), rows::links_change(ListKey(1), links.clone())]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
@@ -126,6 +127,7 @@ fn the_record_of_an_id_matches_golden_bytes() {
     assert_eq!(written, golden("own-opt-outs-5.txt", &written));
     let record = rows::own_record(stored(&directories[1], "own-opt-outs-5.txt").as_ref(), ListKey(1)).unwrap().unwrap();
     assert_eq!(Vec::from_iter(record.entries.iter().map(|entry| entry.is_active)), [false, true]);
+    assert_eq!(record.links, links);
 }
 
 #[test]

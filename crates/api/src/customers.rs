@@ -4,13 +4,13 @@
 mod address_scan;
 pub mod addresses;
 mod contact;
+mod copied_opt_outs;
 mod edit;
 mod erasing;
 pub mod erasures;
 mod expiry;
 mod explain;
 mod export;
-mod forwarded_opt_outs;
 mod histories;
 pub(crate) mod merging;
 mod overview;

@@ -15,6 +15,7 @@ mod freshness;
 mod group;
 mod ids;
 pub mod imports;
+mod links;
 mod lookups;
 mod migration;
 mod notices;
@@ -89,10 +90,19 @@ pub type LedReplicas = BTreeMap<ShardId, Arc<dyn ReplicaPort>>;
 /// The records that can apply to one recipient: those of their id and their current address, and those of former
 /// addresses with the time until which the recipient had them.
 pub struct RecipientAddresses {
+    kind: ChannelKind,
     id: Option<CustomerId>,
     own: Option<DestinationAddress>,
     former: Vec<(DestinationAddress, Timestamp)>,
     lacks_authors: bool,
+}
+
+/// Where the list has the records of [`RecipientAddresses`].
+struct RecipientKeys {
+    /// The record of the id, whose links name further former addresses.
+    of_id: Option<SuppressionRecord>,
+    own: Vec<ListKey>,
+    former: BTreeMap<ListKey, Timestamp>,
 }
 
 /// A bounded queue of work for a background task.
@@ -169,35 +179,49 @@ impl ListHasher {
     pub fn listed(
         &self,
         records: &dyn Records,
-        RecipientAddresses { id, own, former, lacks_authors }: &RecipientAddresses,
+        addresses: &RecipientAddresses,
     ) -> Result<RecipientSuppressions, ReadRowError> {
-        let mut listed = RecipientSuppressions { lacks_authors: *lacks_authors, ..RecipientSuppressions::default() };
-        if let Some(id) = id {
-            listed.of_id = rows::own_record(records, self.customer(id))?;
+        let RecipientKeys { of_id, own, former } = self.recipient_keys(records, addresses)?;
+        let mut listed = RecipientSuppressions { of_id, lacks_authors: addresses.lacks_authors, ..Default::default() };
+        for key in own {
+            listed.own.extend(rows::record(records, key)?);
         }
-        if let Some(own) = own {
-            listed.own = self.records(records, own)?;
-        }
-        for (destination, until) in former {
-            listed.former.extend(self.records(records, destination)?.into_iter().map(|record| record.as_of(*until)));
+        for (key, until) in former {
+            listed.former.extend(rows::record(records, key)?.map(|record| record.as_of(until)));
         }
         Ok(listed)
     }
 
     /// Returns the [tags](ListKey::tag) (shortened keys) of the addresses that [`Self::listed`] reads.
-    pub fn tags(
-        &self,
-        records: &dyn Records,
-        RecipientAddresses { own, former, .. }: &RecipientAddresses,
-    ) -> Result<Vec<u32>, ReadRowError> {
-        let mut keys = Vec::new();
-        for destination in own.iter().chain(former.iter().map(|(destination, _)| destination)) {
-            keys.extend(self.keys(records, destination)?);
+    pub fn tags(&self, records: &dyn Records, addresses: &RecipientAddresses) -> Result<Vec<u32>, ReadRowError> {
+        let RecipientKeys { own: mut keys, former, .. } = self.recipient_keys(records, addresses)?;
+        keys.extend(former.into_keys());
+        for destination in addresses.own.iter().chain(addresses.former.iter().map(|(destination, _)| destination)) {
             keys.extend(
                 destination.national_digits.iter().map(|digits| self.national(destination.address.kind, digits)),
             );
         }
         Ok(keys.into_iter().map(ListKey::tag).collect())
+    }
+
+    fn recipient_keys(
+        &self,
+        records: &dyn Records,
+        addresses: &RecipientAddresses,
+    ) -> Result<RecipientKeys, ReadRowError> {
+        let of_id = addresses.id.as_ref().map_or(Ok(None), |id| rows::own_record(records, self.customer(id)))?;
+        let own = addresses.own.as_ref().map_or(Ok(Vec::new()), |own| self.keys(records, own))?;
+        let links = of_id.iter().flat_map(|record| &record.links).filter(|link| link.kind == addresses.kind);
+        let mut given_up: Vec<_> = links.map(|link| (ListKey(link.key), link.until)).collect();
+        for (destination, until) in &addresses.former {
+            given_up.extend(self.keys(records, destination)?.into_iter().map(|key| (key, *until)));
+        }
+        let mut former = BTreeMap::new();
+        for (key, until) in given_up.into_iter().filter(|(key, _)| !own.contains(key)) {
+            let latest = former.entry(key).or_insert(until);
+            *latest = until.max(*latest);
+        }
+        Ok(RecipientKeys { of_id, own, former })
     }
 
     fn keys(&self, records: &dyn Records, destination: &DestinationAddress) -> Result<Vec<ListKey>, ReadRowError> {
@@ -273,11 +297,11 @@ impl SuppressionList {
         own: Option<DestinationAddress>,
         holder: Option<CustomerRecipient<'_>>,
     ) -> RecipientAddresses {
-        let mut former = holder.map_or_else(Vec::new, |holder| {
+        let former = holder.map_or_else(Vec::new, |holder| {
             destination::from_former_addresses(kind, holder.profile, self.default_country.as_deref())
         });
-        former.retain(|(former, _)| own.as_ref().is_none_or(|own| own.address != former.address));
         RecipientAddresses {
+            kind: kind.suppression_kind(),
             id: holder.map(|holder| holder.id.clone()),
             own,
             former,

@@ -1,7 +1,7 @@
 //! Tombstones: the records that remain of erased customers, without any readable id, address or trait.
 //!
 //! A tombstone makes Baton reject events for the id until an operator allows them again. It also preserves the
-//! customer's opt-outs, and has enough data to repeat the erasure in a restored backup. It is never deleted.
+//! profile's opt-outs, and has enough data to repeat the erasure in a restored backup. It is never deleted.
 //!
 //! [`CustomerRetention`] erases inactive customers in the same way, but events for their ids are allowed at once.
 

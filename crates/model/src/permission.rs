@@ -229,7 +229,7 @@ fn check_subscription(
         {
             return Some(Err(format!("`{topic}` unsubscribed")));
         }
-        // An erasure preserved this opt-out from an entry of the suppression list, so lifting that entry also ends it.
+        // This opt-out stands for an entry of the suppression list, so lifting that entry also ends it.
         if *id == channel.kind.all_topics()
             && !suppressions.may_have_lifted(opt_out.at)
             && !profile.opt_in(topic, channel.kind).is_some_and(|opt_in| opt_in.reverses(opt_out))

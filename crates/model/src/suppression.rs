@@ -7,6 +7,7 @@
 mod author;
 mod bounds;
 mod imports;
+mod links;
 mod own;
 mod stored;
 
@@ -26,6 +27,7 @@ use crate::time::to_millis;
 
 pub use self::author::OptOutAuthor;
 pub use self::imports::{ImportId, ImportedEntry};
+pub use self::links::AddressLink;
 pub use self::own::OwnStatement;
 pub use self::stored::{StatementKind, StoredStatement};
 
@@ -272,6 +274,8 @@ pub struct SuppressionRecord {
     pub is_erased: bool,
     /// Statements were dropped to limit its size, so an earlier opt-out may stand for later ones.
     pub is_shortened: bool,
+    /// For an id, the addresses that the person had before an erasure, latest first.
+    pub links: Vec<AddressLink>,
 }
 
 impl SuppressionRecord {
@@ -342,6 +346,7 @@ impl SuppressionRecord {
         for hash in other.seen {
             self.remember(hash);
         }
+        self.link(other.links);
         self.extend(other.statements);
     }
 

@@ -1,10 +1,11 @@
 //! An erased customer does not come back by accident, and their opt-outs keep applying without a readable address.
 
+use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::curl::curl;
 
-use super::{CustomerFixture, PUBLIC_URL, columns, did, items, text, with_default_email, with_email};
+use super::{CustomerFixture, PUBLIC_URL, TUESDAY, columns, did, items, text, with_default_email, with_email};
 use crate::harness::{apply, eventually};
 
 /// The outcome of a message to an address on the suppression list.
@@ -93,6 +94,22 @@ async fn entries_of_the_suppression_list_keep_applying_but_are_no_longer_readabl
     }
     assert_eq!(fixture.first_outcome("new-1", "finn@example.org", "Joined").await, SUPPRESSED);
     assert_eq!(fixture.first_outcome("new-2", "finn.former@example.org", "Joined").await, SUPPRESSED);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_entry_follows_the_returning_id_until_it_is_lifted() {
+    let fixture = CustomerFixture::start().await;
+    fixture.ingest([with_default_email("finn")]).await;
+    fixture.run("suppression add finn@example.org --reason mistaken").await;
+    fixture.erase("finn").await;
+    fixture.run("customer allow finn").await;
+    assert_eq!(fixture.first_outcome("finn", "new@example.org", "Asked").await, SUPPRESSED);
+    assert_eq!(fixture.subscriptions("finn").await, json!([]), "the profile has no copy");
+
+    fixture.run("suppression lift finn@example.org --reason mistaken").await;
+    fixture.advance(TUESDAY).await;
+    fixture.ingest([pb::Event { message_id: "again".to_owned(), ..did("finn", "Asked") }]).await;
+    assert_eq!(fixture.outcome("finn").await, "accepted");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -39,6 +39,11 @@ async fn assert_only_gwen(new: &CustomerFixture) {
     assert!(suppressions.contains("(erased)") && !suppressions.contains("finn"), "{suppressions}");
 }
 
+/// The topics that Finn does not get by email.
+async fn refused_topics(fixture: &CustomerFixture) -> Value {
+    columns(&fixture.json("customer get finn").await["permissions"][0]["refused_topics"], &["topic"])
+}
+
 async fn erasures(fixture: &CustomerFixture) -> Value {
     columns(&fixture.json("erasure list").await["erasures"], &["id", "erase_time", "by", "reason", "suppress_time"])
 }
@@ -88,6 +93,9 @@ async fn a_file_supplies_the_erasures_that_no_backup_has_unless_it_is_from_an_un
     assert_eq!(restore(&new, &format!("{monday} --erasures {own}")).await["erased"], 1);
     assert_only_gwen(&new).await;
     new.assert_rejects("finn").await;
+    new.run("customer allow finn").await;
+    new.ingest([with_email("finn", "new@example.org")]).await;
+    assert_eq!(refused_topics(&new).await, json!([["news"]]), "the file has the link to the former address");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,8 +117,9 @@ async fn a_customer_who_has_returned_loses_only_what_is_older_than_the_erasure()
     assert_eq!(restore(&from_thursday, &thursday).await["erased"], Value::Null);
     for new in [&from_monday, &from_thursday] {
         assert_eq!(new.history("finn").await, ["new@example.org"]);
+        assert_eq!(new.subscriptions("finn").await, json!([["offers", "unsubscribed"]]));
         // The former address had unsubscribed from the news.
-        assert_eq!(new.subscriptions("finn").await, json!([["news", "unsubscribed"], ["offers", "unsubscribed"]]));
+        assert_eq!(refused_topics(new).await, json!([["news"], ["offers"]]));
     }
 }
 

@@ -77,7 +77,7 @@ pub(super) async fn expect_members(meta: &FakeAdPlatform, names: &str) {
 async fn every_way_of_leaving_removes_a_member() {
     let meta = FakeAdPlatform::start(|_, _, _| {}).await;
     let fixture = start(&meta).await;
-    let all_ids = "stays leaves withdraws unsubscribes erased moves parked paused suppressed";
+    let all_ids = "stays leaves withdraws unsubscribes erased moves parked paused suppressed returns";
     fixture.ingest(fans(all_ids)).await;
     fixture
         .ingest(vec![
@@ -88,12 +88,18 @@ async fn every_way_of_leaving_removes_a_member() {
             consent("twin", "granted"),
         ])
         .await;
-    status(&fixture, json!({"state": "synced", "size": 9, "without_consent": 1, "invalid": 1, "lag_seconds": 0})).await;
+    status(&fixture, json!({"state": "synced", "size": 10, "without_consent": 1, "invalid": 1, "lag_seconds": 0}))
+        .await;
     expect_members(&meta, all_ids).await;
 
     fixture.operator.run("customer erase erased --reason asked").await;
     fixture.operator.run("customer pause paused --reason restricted").await;
     fixture.operator.run("suppression add Suppressed@example.org").await;
+    for command in
+        ["suppression add returns@example.org", "customer erase returns --reason asked", "customer allow returns"]
+    {
+        fixture.operator.run(command).await;
+    }
     fixture
         .operator
         .apply(
@@ -112,12 +118,14 @@ async fn every_way_of_leaving_removes_a_member() {
             subscription("unsubscribes", "*", "unsubscribed"),
             set("moves", &json!({"email": "moved@example.org"})),
             set("suppressed", &json!({"email": "elsewhere@example.org"})),
+            set("returns", &json!({"email": "returned@example.org", "fan": true})),
+            consent("returns", "granted"),
         ])
         .await;
     expect_members(&meta, "stays moved").await;
     let naming =
         |address| meta.uploads.lock().unwrap().iter().filter(|it| it.hashes.contains(&hashed(address))).count();
-    assert_eq!((naming("stays@example.org"), naming("never@example.org")), (1, 0));
+    assert_eq!((naming("stays@example.org"), naming("never@example.org"), naming("returned@example.org")), (1, 0, 0));
 
     fixture.operator.run("cluster kill-switch --everything --reason test").await;
     fixture.ingest([fans("late"), vec![consent("moves", "denied")]].concat()).await;

@@ -162,6 +162,9 @@ impl CustomerService {
         if known.is_some_and(|known| known.allowed.is_some_and(|(at, _)| at > primary.erased_at)) {
             return Ok(());
         }
+        if !alias.is_sign_up() {
+            self.list.share_links(primary.id, &alias).await.map_err(ClusterError::from)?;
+        }
         let suppress = primary.suppressed_at.is_some();
         let request = pb::EraseCustomerRequest { reason: primary.reason.clone(), suppress, ..Default::default() };
         // If this request is repeated, the id may have returned as another customer.
@@ -208,7 +211,6 @@ impl CustomerService {
         let mut addresses = self.hashed_addresses(&found).await?;
         let unlisted = Box::pin(self.unlisted_opt_outs(customer, &found.profile, &addresses, now)).await?;
         add_opt_outs(&mut addresses, &unlisted);
-        let listed = self.listed_opt_outs(customer, &found.profile).await?;
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
         let tokens = tokens.map(|(_, token)| hasher.token(token).0).collect();
         let kept = found.opt_outs;
@@ -223,13 +225,14 @@ impl CustomerService {
             None => new,
         };
         tombstone.kept.add(inherited);
-        tombstone.kept.add(&listed);
+        let is_listed = Box::pin(self.link_addresses(customer, &found.profile, &mut tombstone)).await?;
         if found.is_corrupt {
             // The unreadable rows may have had an opt-out.
             tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("the id is valid"), now);
             self.delete_derived_rows(customer).await?;
         }
-        let has_opted_out = found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
+        let has_opted_out =
+            is_listed || found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
         if !customer.is_visitor() && (has_opted_out || cutoff.is_none()) {
             self.mark_emails_as_erased(&found.profile).await?;
         }

@@ -6,12 +6,14 @@ use baton_control::suppression::ListHasher;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::initial_slots;
+use baton_model::suppression::AddressLink;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace};
 use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::scrubs::ScrubSchedule;
+use baton_storage::records::suppression_list::{ListKey, own_record};
 use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -136,9 +138,13 @@ pub(super) struct ErasureView {
 impl ErasureView {
     pub(super) fn to_pb(&self, records: &dyn Records, tombstone: &Tombstone) -> Result<pb::Erasure, ReadRowError> {
         let allowed = tombstone.allowed.as_ref();
-        let outstanding_removals = match &self.list {
-            Some(list) => list.read_blocking(|list| baton_jobs::syncs::outstanding_removals(list, tombstone))??,
-            None => Vec::new(),
+        let read = |list: &dyn Records| {
+            let links = own_record(list, ListKey(tombstone.id.hash))?.map_or_default(|record| record.links);
+            Ok::<_, ReadRowError>((baton_jobs::syncs::outstanding_removals(list, tombstone)?, links))
+        };
+        let (outstanding_removals, links) = match &self.list {
+            Some(list) => list.read_blocking(read)??,
+            None => Default::default(),
         };
         let removed_at = receipts::removed_at(records, tombstone)?.filter(|_| outstanding_removals.is_empty());
         Ok(pb::Erasure {
@@ -150,7 +156,7 @@ impl ErasureView {
             allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
             allowed_by: string_or_empty(allowed.map(|(_, by)| by)),
             secret_id: self.hasher.secret_id(),
-            record: format!("{:x}", erasures::encode(tombstone)),
+            record: format!("{:x}", erasures::encode_exported(tombstone, &links)),
             outstanding_removals,
             removal_time: removed_at.map(instant::to_pb),
             removal_deadline_time: removed_at
@@ -161,6 +167,6 @@ impl ErasureView {
 }
 
 /// Reads the `record` of an erasure.
-pub fn from_record(record: &str) -> Option<Tombstone> {
-    erasures::decode(&hex::decode(record).ok()?).ok()
+pub fn from_record(record: &str) -> Option<(Tombstone, Vec<AddressLink>)> {
+    erasures::decode_exported(&hex::decode(record).ok()?).ok()
 }

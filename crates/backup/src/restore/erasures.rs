@@ -81,7 +81,7 @@ impl ErasureSet {
 
     fn add_line(&mut self, line: &[u8], source: &str) -> Option<()> {
         let ExportedErasure { secret_id, record } = serde_json::from_slice(line).ok()?;
-        let tombstone = erasures::decode(&hex::decode(&record).ok()?).ok()?;
+        let (tombstone, _) = erasures::decode_exported(&hex::decode(&record).ok()?).ok()?;
         self.secrets.insert((secret_id, source.to_owned()));
         self.add(&tombstone, record);
         Some(())

@@ -12,7 +12,7 @@ use super::{ListHasher, StatingCustomer, SuppressionError, SuppressionList};
 
 impl ListHasher {
     /// Returns the key of a customer id.
-    pub(super) fn customer(&self, customer: &CustomerId) -> ListKey {
+    pub fn customer(&self, customer: &CustomerId) -> ListKey {
         self.hash(&["customer", customer.as_str()])
     }
 }

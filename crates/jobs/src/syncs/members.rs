@@ -16,6 +16,7 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::status::RpcError;
+use baton_storage::records::suppression_list::own_record;
 use baton_storage::records::{
     ReadRowError, has_customer, identity_of, is_member, is_parked, members, profile_of, segment_sizes,
 };
@@ -85,15 +86,18 @@ impl SyncRunner {
             query: query.clone(),
             default_country: self.default_country.clone(),
         };
-        let (mut found, moved) = served.read(move |records| reader.read(records)).await?;
+        let (mut found, customers) = served.read(move |records| reader.read(records)).await?;
         // The effects of an edit must not get past the brake as those of the revision before.
         self.sync_of(&query)?;
-        if !moved.is_empty() {
+        if !customers.is_empty() {
             self.store.catch_up().await.map_err(ClusterError::from)?;
             let store = Arc::clone(&self.store);
             let screened = self.store.read(move |records, hasher| {
-                for (index, id, profile) in &moved {
-                    let member = &mut found.members[*index];
+                for (member, (id, profile)) in found.members.iter_mut().zip(&customers) {
+                    // The caller applies the entries of the current addresses.
+                    if profile.former_addresses.is_empty() && own_record(records, hasher.customer(id))?.is_none() {
+                        continue;
+                    }
                     let person = CustomerRecipient { id, profile };
                     let keys = keys_of(member);
                     let fields: BTreeSet<_> =
@@ -202,9 +206,6 @@ fn count_excluded(mut found: SyncMembers) -> SyncMembers {
     found
 }
 
-/// A customer who has former addresses, with their index in the page.
-type MovedCustomer = (usize, CustomerId, Profile);
-
 struct MemberReader {
     sync: Arc<ListSync>,
     query: SyncQuery,
@@ -212,7 +213,8 @@ struct MemberReader {
 }
 
 impl MemberReader {
-    fn read(&self, records: &dyn Records) -> Result<(SyncMembers, Vec<MovedCustomer>), ReadRowError> {
+    /// Also returns the customer of each member.
+    fn read(&self, records: &dyn Records) -> Result<(SyncMembers, Vec<(CustomerId, Profile)>), ReadRowError> {
         let Self { sync, query, .. } = self;
         let mut found = SyncMembers::default();
         let mut customers: Vec<_> = query.customers.iter().filter_map(|id| CustomerId::new(id).ok()).collect();
@@ -222,13 +224,13 @@ impl MemberReader {
             customers = members(records, &sync.segment, query.after.parse().ok().as_ref(), PAGE_MAX)?;
             found.next = crate::string_or_empty(customers.get(PAGE_MAX - 1));
         }
-        let mut moved = Vec::new();
-        for (index, id) in customers.into_iter().enumerate() {
+        let mut profiles = Vec::new();
+        for id in customers {
             let profile = profile_of(records, &id)?;
             found.members.push(self.member(records, &id, &profile)?);
-            moved.extend((!profile.former_addresses.is_empty()).then_some((index, id, profile)));
+            profiles.push((id, profile));
         }
-        Ok((found, moved))
+        Ok((found, profiles))
     }
 
     fn member(&self, records: &dyn Records, id: &CustomerId, profile: &Profile) -> Result<SyncMember, ReadRowError> {

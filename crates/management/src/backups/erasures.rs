@@ -51,11 +51,13 @@ impl BackupService {
         let after = page::decode_numeric_token::<CustomerId>(LIST, &page_token)?;
         let as_of = as_of_from_pb(as_of.ok_or_else(|| invalid_field("as_of", "is required"))?)?;
         let mut tombstones = BTreeMap::<ErasureId, Tombstone>::new();
+        let mut all_links = Vec::new();
         for record in records {
-            let read = from_record(&record).filter(|read| self.system.topology().slots.owner(read.id.slot) == shard);
-            let read = read.ok_or_else(|| {
+            let read = from_record(&record).filter(|(it, _)| self.system.topology().slots.owner(it.id.slot) == shard);
+            let (read, links) = read.ok_or_else(|| {
                 invalid_field("records", "has an erasure that is damaged or belongs to another shard")
             })?;
+            all_links.push((read.id, links));
             let known = tombstones.remove(&read.id);
             tombstones.insert(read.id, known.into_iter().fold(read, Tombstone::merged));
         }
@@ -65,6 +67,9 @@ impl BackupService {
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         if hasher.secret_id() != secret_id {
             return Err(ClusterError::unavailable("this node does not have the secret of these erasures yet").into());
+        }
+        if after.is_none() {
+            self.list.add_links(all_links).await.map_err(ClusterError::from)?;
         }
         let step =
             read_rows(self.replica(shard)?, move |rows| ErasureBatch::plan(rows, &hasher, tombstones, after.as_ref()));

@@ -111,8 +111,10 @@ fn refusals(
     channels: &[&Channel],
     taxonomy: &Taxonomy,
 ) -> Vec<(EmailState, Origin)> {
-    let own = suppressions.own.iter().flat_map(|record| &record.entries).filter(|entry| entry.is_active);
-    let listed = own.chain(suppressions.personal_entries()).map(|SuppressionEntry { cause, at, by, .. }| {
+    let own = suppressions.own.iter().flat_map(|record| &record.entries);
+    let former = suppressions.former.iter().flat_map(|record| &record.entries);
+    let entries = own.chain(former.filter(|entry| entry.cause != SuppressionCause::Bounce));
+    let listed = entries.filter(|entry| entry.is_active).map(|SuppressionEntry { cause, at, by, .. }| {
         let state = match cause {
             SuppressionCause::Complaint => EmailState::Complained,
             SuppressionCause::Bounce => EmailState::Bounced,

@@ -26,7 +26,8 @@ use crate::text_id::is_spelt_alike;
 pub struct RecipientSuppressions {
     /// The records of the address, one for each form under which it is listed.
     pub own: Vec<SuppressionRecord>,
-    /// The records of the person's former addresses, [as of](SuppressionRecord::as_of) when they gave each up.
+    /// The records of the person's former addresses and [links](crate::suppression::AddressLink), [as
+    /// of](SuppressionRecord::as_of) when they gave each up.
     pub former: Vec<SuppressionRecord>,
     /// The record of the customer's id, which applies on every type of channel.
     pub of_id: Option<SuppressionRecord>,
@@ -63,12 +64,6 @@ impl RecipientSuppressions {
                 && record.may_have_had(entry, made_at)
         };
         self.is_unread || self.own.iter().any(|record| record.entries.iter().any(|entry| has_lifted(record, entry)))
-    }
-
-    /// Returns the active entries that follow the person to another address.
-    pub fn personal_entries(&self) -> impl Iterator<Item = &SuppressionEntry> {
-        let entries = self.own.iter().chain(&self.former).flat_map(|record| &record.entries);
-        entries.filter(|entry| entry.is_active && entry.cause != SuppressionCause::Bounce)
     }
 
     /// Returns whether an opt-in can reverse the unsubscribes that others have made at the person's address.
@@ -181,6 +176,21 @@ impl RecipientSuppressions {
             })
             .map(|entry| entry.at)
             .max()
+    }
+}
+
+impl SuppressionRecord {
+    /// Returns the entries that would follow the person from this address to another of its type.
+    pub fn entries_following<'a>(
+        &'a self,
+        person: CustomerRecipient<'a>,
+        kind: ChannelKind,
+    ) -> impl Iterator<Item = &'a SuppressionEntry> {
+        self.entries.iter().filter(move |entry| {
+            entry.is_active
+                && entry.cause != SuppressionCause::Bounce
+                && person.opted_in_at(&entry.scope, kind) <= Some(entry.at)
+        })
     }
 }
 

@@ -2,13 +2,14 @@
 //!
 //! Key of a tombstone: kind 0x13, the customer's hash slot (u16) and the keyed hash (u128), big endian. Key of an
 //! erasure in progress: kind 0x23, the customer and 0x00. That row is deleted together with the customer's last rows.
-//! Both values are a tombstone, layout version 1.
+//! Both values are a tombstone, layout version 1. An exported erasure can also have version 2, which adds links.
 
 use std::collections::BTreeMap;
 
 use baton_customer::catch_up::addresses;
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
 use baton_model::ids::Slot;
+use baton_model::suppression::AddressLink;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -17,9 +18,14 @@ use bytes::Bytes;
 use super::cluster::{VERSION, read_range, write};
 use super::key::{self, RowKind};
 use super::kinds::ErasureHandling;
-use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
+use super::layout::{
+    ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_struct,
+};
 use super::scan::{CustomerIds, IdCursor};
 use super::{BacklogEvent, ReadRowError, receipts, stored_address_write};
+
+/// The layout version of an exported erasure whose id has links.
+const VERSION_WITH_LINKS: u8 = 2;
 
 layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens, expiry });
 layout_struct!(RetentionExpiry { cutoff, is_first });
@@ -46,7 +52,7 @@ impl super::tests::generator::Generate for Slot {
     }
 }
 
-/// Encodes a tombstone for a row or a backup.
+/// Encodes a tombstone for a row.
 pub fn encode(tombstone: &Tombstone) -> Bytes {
     encode_row(VERSION, tombstone)
 }
@@ -54,6 +60,25 @@ pub fn encode(tombstone: &Tombstone) -> Bytes {
 /// Decodes the output of [`encode`].
 pub fn decode(bytes: &[u8]) -> Result<Tombstone, MalformedDataError> {
     decode_row(VERSION, bytes)
+}
+
+/// Encodes a tombstone with the links of its id, for a restore that has no later copy of the suppression list.
+pub fn encode_exported(tombstone: &Tombstone, links: &Vec<AddressLink>) -> Bytes {
+    if links.is_empty() {
+        return encode(tombstone);
+    }
+    encode_row_with(VERSION_WITH_LINKS, |out| {
+        tombstone.put(out);
+        links.put(out);
+    })
+}
+
+/// Decodes the output of [`encode_exported`].
+pub fn decode_exported(bytes: &[u8]) -> Result<(Tombstone, Vec<AddressLink>), MalformedDataError> {
+    if bytes.first() == Some(&VERSION) {
+        return Ok((decode(bytes)?, Vec::new()));
+    }
+    decode_row_with(VERSION_WITH_LINKS, bytes, |input| Ok((Layout::take(input)?, Layout::take(input)?)))
 }
 
 /// Returns the write that stores a tombstone.

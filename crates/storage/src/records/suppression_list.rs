@@ -17,8 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_model::suppression::{
-    CanonicalAddress, ImportId, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause, SuppressionRecord,
-    SuppressionScope, SuppressionStatement,
+    AddressLink, CanonicalAddress, ImportId, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause,
+    SuppressionRecord, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -244,6 +244,12 @@ pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<Suppress
 pub fn own_record(records: &dyn Records, id: ListKey) -> Result<Option<SuppressionRecord>, ReadRowError> {
     let key = key_of(RowKind::OwnOptOuts, &[id]);
     records.get(&key)?.map(|value| record::read(&key, &value)).transpose()
+}
+
+/// Returns the change that adds links to the record of a customer id.
+pub fn links_change(id: ListKey, links: Vec<AddressLink>) -> SuppressionChange {
+    let record = record::write(&SuppressionRecord { links, ..SuppressionRecord::default() }, DataFormat::NEWEST);
+    RowWrite { key: key_of(RowKind::OwnOptOuts, &[id]), value: Some(record) }.into()
 }
 
 /// Reads the records of addresses after `after`, in key order.

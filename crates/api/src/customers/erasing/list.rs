@@ -7,12 +7,12 @@ use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState, Tombstone};
 use baton_model::identity::IdentityStatus;
 use baton_model::permission::CustomerRecipient;
-use baton_model::profile::{ALL_TOPICS, Consent, Profile, StatedFact, Subscription};
+use baton_model::profile::Profile;
 use baton_model::suppression::{
     CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionEntry, SuppressionScope,
 };
 use baton_model::taxonomy::{Channel, ChannelKind};
-use baton_model::text_id::{CustomerId, TopicId};
+use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::status::RpcError;
 use baton_storage::records::suppression_list::{ListKey, record};
@@ -20,6 +20,7 @@ use jiff::Timestamp;
 
 use super::inventory::ErasureInventory;
 use crate::customers::CustomerService;
+use crate::customers::copied_opt_outs::refused_scopes;
 use crate::customers::subscribers::{Holder, other_holders};
 
 impl CustomerService {
@@ -76,36 +77,20 @@ impl CustomerService {
         Ok(hashed)
     }
 
-    /// Returns the opt-outs that the list has and the profile lacks. After the erasure, no profile links the person to
-    /// the listed addresses.
-    pub(super) async fn listed_opt_outs(
+    /// Lets the entries of the customer's addresses follow their id, and returns whether there are any.
+    pub(super) async fn link_addresses(
         &self,
         id: &CustomerId,
         profile: &Profile,
-    ) -> Result<RetainedState, ClusterError> {
-        let channels = self.address_channels();
-        let person = CustomerRecipient { id, profile };
-        let addresses = channels.iter().map(|channel| self.list.addresses_of(channel, person)).collect();
-        let all = self.list.listed(addresses).await?;
-        let mut kept = RetainedState::default();
-        let is_unsubscribed = |stated: &StatedFact<Subscription>| stated.value == Subscription::Unsubscribed;
-        for (channel, listed) in channels.iter().zip(all) {
-            for entry in listed.personal_entries().filter(|entry| !entry.is_retained) {
-                if person.opted_in_at(&entry.scope, channel.kind) > Some(entry.at) {
-                    continue;
-                }
-                let newest = match &entry.scope {
-                    SuppressionScope::Purpose(purpose) => kept.denied.entry(purpose.clone()).or_insert(entry.at),
-                    _ if profile.subscription(topic_of(entry)).is_some_and(is_unsubscribed) => continue,
-                    _ => {
-                        let topic = topic_of(entry).cloned().unwrap_or_else(|| channel.kind.all_topics());
-                        kept.unsubscribed.entry(topic).or_insert(entry.at)
-                    }
-                };
-                *newest = entry.at.max(*newest);
-            }
+        tombstone: &mut Tombstone,
+    ) -> Result<bool, ClusterError> {
+        if !self.list.has_authors() {
+            let copies = self.copy_listed_opt_outs(CustomerRecipient { id, profile }).await?;
+            tombstone.kept.add(&copies);
+            return Ok(copies != RetainedState::default());
         }
-        Ok(kept)
+        // The id of a sign-up returns only with the same address.
+        Ok(!id.is_sign_up() && self.list.link_addresses(id.clone(), profile.clone(), &self.address_channels()).await?)
     }
 
     /// A shop may remove an address when it closes the account, and request the erasure afterwards. The last address
@@ -167,13 +152,12 @@ impl CustomerService {
         person: CustomerRecipient<'_>,
         channel: &Channel,
     ) -> Result<Vec<SuppressionScope>, ClusterError> {
-        let mut listed = self.list.listed(vec![self.list.addresses_of(channel, person)]).await?.remove(0);
-        listed.own.clear();
-        let scope_in_effect = |entry: &SuppressionEntry| {
-            let scope = if entry.scope.is_general() { SuppressionScope::Marketing } else { entry.scope.clone() };
-            (person.opted_in_at(&scope, channel.kind) <= Some(entry.at)).then_some(scope)
+        let listed = self.list.listed(vec![self.list.addresses_of(channel, person)]).await?.remove(0);
+        let entries = listed.former.iter().flat_map(|record| record.entries_following(person, channel.kind));
+        let scope = |entry: &SuppressionEntry| {
+            if entry.scope.is_general() { SuppressionScope::Marketing } else { entry.scope.clone() }
         };
-        Ok(listed.personal_entries().filter_map(scope_in_effect).collect())
+        Ok(entries.map(scope).collect())
     }
 
     /// Whether another customer with this address has a subscription or a consent.
@@ -214,22 +198,6 @@ pub(super) fn add_opt_outs(addresses: &mut [HashedAddress], opt_outs: &[(u128, R
         let own = opt_outs.iter().filter(|(key, _)| *key == address.key);
         address.opt_outs.extend(own.map(|(_, opt_out)| opt_out.clone()));
     }
-}
-
-/// Returns what a profile has opted out of, for the list of data format 10. That knows no purposes, so it can express a
-/// withdrawn consent only if no other remains.
-fn refused_scopes(profile: &Profile) -> Vec<SuppressionScope> {
-    let has = |wanted: Consent| profile.consents.values().any(|stated| stated.value == wanted);
-    let left = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
-    let topics: Vec<_> = left.map(|(topic, _)| topic).collect();
-    if (has(Consent::Denied) && !has(Consent::Granted)) || topics.iter().any(|topic| topic.as_str() == ALL_TOPICS) {
-        return vec![SuppressionScope::Marketing];
-    }
-    topics.into_iter().cloned().map(SuppressionScope::Topic).collect()
-}
-
-fn topic_of(entry: &SuppressionEntry) -> Option<&TopicId> {
-    if let SuppressionScope::Topic(topic) = &entry.scope { Some(topic) } else { None }
 }
 
 /// Converts an address to the form in the customer index. Chat ids are not indexed.

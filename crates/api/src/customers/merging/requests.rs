@@ -96,8 +96,8 @@ impl Merger {
             .collect())
     }
 
-    /// Calls the other customer's shard. If the reply has their state, hands their push tokens over to the primary, and
-    /// adds the opt-outs that a restore has left only on the suppression list.
+    /// Calls the other customer's shard. If the reply has their state, hands their push tokens and links over to the
+    /// primary, and adds the opt-outs that a restore has left only on the suppression list.
     async fn call_other(&self, request: &CrossCustomerRequest, call: MergeCall) -> Result<MergeReply, RpcError> {
         let CrossCustomerRequest { customer, other, .. } = request;
         let mut reply = self.service.call(other, &call).await?;
@@ -105,11 +105,11 @@ impl Merger {
             && let Some(state) = &mut Arc::make_mut(piece).state
         {
             let tokens = state.profile.devices.keys().cloned().collect();
-            let handed_over = self.service.list.hand_over_tokens(tokens, other.clone(), customer.clone());
-            handed_over.await.map_err(ClusterError::from)?;
-            for (_, listed) in
-                self.service.list.records_of_ids(vec![other.clone()]).await.map_err(ClusterError::from)?
-            {
+            let list = &self.service.list;
+            list.hand_over_tokens(tokens, other.clone(), customer.clone()).await.map_err(ClusterError::from)?;
+            let from = list.hasher().map_err(ClusterError::from)?.erasure_id(other);
+            list.share_links(from, customer).await.map_err(ClusterError::from)?;
+            for (_, listed) in list.records_of_ids(vec![other.clone()]).await.map_err(ClusterError::from)? {
                 for opt_out in Vec::from_iter(listed.opt_outs_missing_in(&state.profile)) {
                     Arc::make_mut(state).profile.record(opt_out);
                 }

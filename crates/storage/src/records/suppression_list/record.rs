@@ -2,7 +2,7 @@
 //! versions](super::record_before_11) store its entries.
 
 use baton_model::format::DataFormat;
-use baton_model::suppression::{ImportedEntry, StatementKind, StoredStatement, SuppressionRecord};
+use baton_model::suppression::{AddressLink, ImportedEntry, StatementKind, StoredStatement, SuppressionRecord};
 use bytes::Bytes;
 
 use super::record_before_11;
@@ -13,20 +13,23 @@ const VERSION: u8 = 5;
 
 layout_struct!(StoredStatement { at, delay, kind, cause, scope, author, id, by, detail });
 layout_enum!(StatementKind { 1 => Lift, 2 => Annulment, 3 => Retained, 4 => OptOut, 5 => Attribution(before) });
+layout_struct!(AddressLink { kind, key, until });
 layout_struct!(ImportedEntry { cause, scope, import, statement, is_touched });
 
 pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
-    // An author shows that the format has been raised, even if this node has not learned of that yet.
-    if format < DataFormat::LISTED_OPT_OUTS && record.statements.iter().all(|statement| statement.author.is_none()) {
+    // An author or a link shows that the format has been raised, even if this node has not learned of that yet.
+    let is_raised = !record.links.is_empty() || record.statements.iter().any(|statement| statement.author.is_some());
+    if format < DataFormat::LISTED_OPT_OUTS && !is_raised {
         return record_before_11::write(record);
     }
-    let SuppressionRecord { address, statements, entries: _, seen, imports, is_erased, is_shortened } = record;
+    let SuppressionRecord { address, statements, entries: _, seen, imports, is_erased, is_shortened, links } = record;
     encode_row_with(VERSION, |out| {
         address.put(out);
         seen.put(out);
         imports.put(out);
         is_erased.put(out);
         is_shortened.put(out);
+        links.put(out);
         statements.put(out);
     })
 }
@@ -41,6 +44,7 @@ pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadRo
                 imports: Layout::take(input)?,
                 is_erased: Layout::take(input)?,
                 is_shortened: Layout::take(input)?,
+                links: Layout::take(input)?,
                 ..SuppressionRecord::default()
             };
             record.extend(Layout::take(input)?);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::records::layout::{Layout, MalformedDataError, decode_row_with, encode_row_with};
 
 pub(super) fn write(record: &SuppressionRecord) -> Bytes {
-    let SuppressionRecord { address, statements: _, entries, seen, imports, is_erased, is_shortened: _ } = record;
+    let SuppressionRecord { address, entries, seen, imports, is_erased, .. } = record;
     let version = if *is_erased {
         4
     } else if !imports.is_empty() {
