@@ -48,6 +48,8 @@ pub(crate) async fn check_that_nothing_forbidden_is_sent(
     ] {
         eventually(command, async || most.try_run(command).await.ok()).await;
     }
+    // Baton guarantees them only from then on.
+    tokio::time::sleep(Duration::from_secs(1)).await;
     MailRelay::enrol(&few, &opted_out, "code").await;
     MailRelay::enrol(&few, &paused, "receipt").await;
     tokio::time::sleep(WOULD_SEND_WITHIN).await;
