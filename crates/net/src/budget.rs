@@ -7,8 +7,8 @@
 //! On a slow machine, the whole budget is more work than can be done before the calls time out. New large requests are
 //! therefore shed above a *window*, which shrinks with each slow request and grows with each quick one.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -19,22 +19,25 @@ const LARGE_BYTES_MAX: usize = 48 << 20;
 /// The share of small requests: about four thousand calls with one event each.
 const SMALL_BYTES_MAX: usize = 32 << 20;
 
-/// A large request that takes longer has waited in a queue.
+/// A large request that takes longer, once all of it has arrived, has waited in a queue.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 
 /// The smallest window. It keeps a node busy whose requests are slow.
 const WINDOW_BYTES_MIN: usize = 1 << 20;
 
+/// The window opens fully this long after the last slow request.
+const WINDOW_LASTS: Duration = Duration::from_secs(5);
+
 /// The budget of one port. Clones share it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct RequestBudget(Arc<Usage>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Usage {
     small: AtomicUsize,
     large: AtomicUsize,
-    window: AtomicUsize,
-    window_min: usize,
+    /// The size of the window, and when the last slow request ended.
+    window: Mutex<Option<(usize, Instant)>>,
 }
 
 /// One request's part of a budget, which is returned when it is dropped.
@@ -42,13 +45,7 @@ struct Usage {
 pub struct Reservation {
     budget: RequestBudget,
     bytes: usize,
-    began: Instant,
-}
-
-impl Default for RequestBudget {
-    fn default() -> Self {
-        Self::with_window_min(WINDOW_BYTES_MIN)
-    }
+    arrived_at: Option<Instant>,
 }
 
 impl RequestBudget {
@@ -56,24 +53,21 @@ impl RequestBudget {
     /// small.
     const SMALL_REQUEST_BYTES_MAX: usize = 12 << 10;
 
-    /// Creates a budget that sheds nothing, for requests that another node has already admitted and worked on.
-    pub fn without_window() -> Self {
-        Self::with_window_min(LARGE_BYTES_MAX)
-    }
-
-    fn with_window_min(window_min: usize) -> Self {
-        Self(Arc::new(Usage { small: 0.into(), large: 0.into(), window: LARGE_BYTES_MAX.into(), window_min }))
-    }
-
     /// Returns an empty reservation.
     pub fn reserve(&self) -> Reservation {
-        Reservation { budget: self.clone(), bytes: 0, began: Instant::now() }
+        Reservation { budget: self.clone(), bytes: 0, arrived_at: None }
     }
 
     /// Returns whether a new request of this size would only lengthen a queue.
     pub fn is_congested_for(&self, bytes: usize) -> bool {
-        bytes > Self::SMALL_REQUEST_BYTES_MAX
-            && self.0.large.load(Ordering::Relaxed) >= self.0.window.load(Ordering::Relaxed)
+        let is_full = |(window, slow_at): (usize, Instant)| {
+            self.0.large.load(Ordering::Relaxed) >= window && slow_at.elapsed() < WINDOW_LASTS
+        };
+        bytes > Self::SMALL_REQUEST_BYTES_MAX && self.window().is_some_and(is_full)
+    }
+
+    fn window(&self) -> MutexGuard<'_, Option<(usize, Instant)>> {
+        self.0.window.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the usage and the limit of the share for a request of this size.
@@ -87,6 +81,12 @@ impl RequestBudget {
 }
 
 impl Reservation {
+    /// Notes that all of the request has arrived. Only the time from here on moves the window, because a slow client
+    /// says nothing about this node.
+    pub fn note_arrival(&mut self) {
+        self.arrived_at = Some(Instant::now());
+    }
+
     /// Grows the reservation to cover a request of `bytes`. Returns `false` and changes nothing if that does not fit.
     #[must_use]
     pub fn grow_to(&mut self, bytes: usize) -> bool {
@@ -109,14 +109,17 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         let others = self.budget.share(self.bytes).0.fetch_sub(self.bytes, Ordering::Relaxed) - self.bytes;
-        if self.bytes > RequestBudget::SMALL_REQUEST_BYTES_MAX {
-            // No request takes the place of a slow one, and two take that of a quick one.
-            let is_slow = self.began.elapsed() > SLOW_AFTER;
-            let Usage { window, window_min, .. } = &*self.budget.0;
-            window.update(Ordering::Relaxed, Ordering::Relaxed, |bytes| {
-                if is_slow { bytes.min(others) } else { bytes + self.bytes }.clamp(*window_min, LARGE_BYTES_MAX)
-            });
-        }
+        let Some(arrived_at) = self.arrived_at.filter(|_| self.bytes > RequestBudget::SMALL_REQUEST_BYTES_MAX) else {
+            return;
+        };
+        // No request takes the place of a slow one, and two take that of a quick one.
+        let mut window = self.budget.window();
+        let open = window.filter(|(_, slow_at)| slow_at.elapsed() < WINDOW_LASTS);
+        *window = if arrived_at.elapsed() > SLOW_AFTER {
+            Some((open.map_or(others, |(bytes, _)| bytes.min(others)).max(WINDOW_BYTES_MIN), Instant::now()))
+        } else {
+            open.map(|(bytes, slow_at)| (bytes + self.bytes, slow_at))
+        };
     }
 }
 
@@ -146,7 +149,7 @@ mod tests {
         const LARGE: usize = RequestBudget::SMALL_REQUEST_BYTES_MAX + 1;
         let take = |budget: &RequestBudget, bytes, age| {
             let mut reservation = budget.reserve();
-            reservation.began -= age;
+            reservation.arrived_at = Some(Instant::now() - age);
             assert!(reservation.grow_to(bytes));
             reservation
         };
@@ -161,9 +164,9 @@ mod tests {
         drop(take(&budget, LARGE, Duration::ZERO));
         assert!(!budget.is_congested_for(LARGE));
 
-        let for_peers = RequestBudget::without_window();
-        let _waiting = take(&for_peers, LARGE_BYTES_MAX / 2, Duration::ZERO);
-        drop(take(&for_peers, LARGE, 2 * SLOW_AFTER));
-        assert!(!for_peers.is_congested_for(LARGE));
+        drop(take(&budget, LARGE, 2 * SLOW_AFTER));
+        assert!(budget.is_congested_for(LARGE));
+        budget.window().iter_mut().for_each(|(_, slow_at)| *slow_at -= WINDOW_LASTS);
+        assert!(!budget.is_congested_for(LARGE), "nothing has been slow for a while");
     }
 }

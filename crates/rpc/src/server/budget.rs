@@ -30,19 +30,27 @@ const MESSAGE_BYTES: usize = 64;
 pub(crate) struct CallMemory {
     budget: RequestBudget,
     gatekeeper: Arc<dyn Gatekeeper>,
+    /// Another node has admitted the call and worked on it, so it is not shed.
+    is_forwarded: bool,
     /// One reservation for each message, oldest first.
     messages: Mutex<VecDeque<Reservation>>,
 }
 
 impl CallMemory {
     pub(super) fn new(budget: &RequestBudget, gatekeeper: Arc<dyn Gatekeeper>) -> Arc<Self> {
-        Arc::new(Self { budget: budget.clone(), gatekeeper, messages: Mutex::default() })
+        Arc::new(Self { budget: budget.clone(), gatekeeper, is_forwarded: false, messages: Mutex::default() })
+    }
+
+    /// Like [`Self::new`], for a call from another node.
+    pub(super) fn forwarded(budget: &RequestBudget, gatekeeper: Arc<dyn Gatekeeper>) -> Arc<Self> {
+        Arc::new(Self { budget: budget.clone(), gatekeeper, is_forwarded: true, messages: Mutex::default() })
     }
 
     /// Takes the memory for the next message. A length above the limit of a request is refused later, for that reason.
     pub(super) fn reserve(&self, length: usize) -> Result<(), Status> {
         // A stream that has messages in flight is slowed down by its own window instead.
-        if self.messages().is_empty() && self.budget.is_congested_for(length.saturating_add(CALL_BYTES)) {
+        let is_new = !self.is_forwarded && self.messages().is_empty();
+        if is_new && self.budget.is_congested_for(length.saturating_add(CALL_BYTES)) {
             return Err(self.refuse());
         }
         self.messages().push_back(self.budget.reserve());
@@ -58,6 +66,11 @@ impl CallMemory {
         }
         messages.pop_back();
         Err(self.refuse())
+    }
+
+    /// Notes that all of the newest message has arrived.
+    pub(super) fn note_arrival(&self) {
+        self.messages().back_mut().into_iter().for_each(Reservation::note_arrival);
     }
 
     fn refuse(&self) -> Status {
@@ -101,6 +114,9 @@ impl ChargedBody {
         loop {
             let skipped = self.message_bytes_left.min(data.len());
             self.message_bytes_left -= skipped;
+            if skipped > 0 && self.message_bytes_left == 0 {
+                self.memory.note_arrival();
+            }
             let Some((byte, rest)) = data[skipped..].split_first() else { return Ok(()) };
             data = rest;
             self.prefix[self.prefix_bytes] = *byte;

@@ -68,11 +68,7 @@ impl AccessGuard {
     }
 
     pub(super) fn wrap(self, routes: Routes) -> GuardedRoutes {
-        let budgets = match self {
-            Self::Clients(..) => PortBudgets::default(),
-            Self::Peers(_) => PortBudgets { services: RequestBudget::without_window(), ..PortBudgets::default() },
-        };
-        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budgets: Arc::new(budgets) }
+        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare(), budgets: Arc::default() }
     }
 
     /// Serves `routes` behind this guard until the server shuts down.
@@ -108,7 +104,7 @@ impl Service<Request<Body>> for GuardedRoutes {
                     Ok(()) if request.uri().path() == JOIN_PATH => Box::pin(call_join(self.routes.clone(), request)),
                     // Raft and the other calls between nodes limit themselves, and must not wait behind clients.
                     Ok(()) if request.uri().path().starts_with(CLIENT_API_PREFIX) => {
-                        let memory = CallMemory::new(&self.budgets.services, Arc::clone(&admission.gatekeeper));
+                        let memory = CallMemory::forwarded(&self.budgets.services, Arc::clone(&admission.gatekeeper));
                         let response = self.routes.call(request.map(|body| memory.charge(body)));
                         Box::pin(response.inspect(move |_| drop(memory)))
                     }

@@ -158,6 +158,7 @@ async fn receive(body: &mut Limited<Body>, declared: usize, memory: &CallMemory)
         memory.grow_to(bytes.len() + data.len())?;
         bytes.extend_from_slice(&data);
     }
+    memory.note_arrival();
     Ok(bytes)
 }
 

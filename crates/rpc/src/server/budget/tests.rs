@@ -65,11 +65,19 @@ async fn a_prefix_takes_the_memory_until_its_message_is_released_or_its_call_end
 async fn congestion_refuses_new_calls_but_none_that_was_admitted() {
     let budget = RequestBudget::default();
     let [slow, admitted] = [call(&budget), call(&budget)];
-    slow.reserve(100_000).unwrap();
+    let uploading = call(&budget);
+    for large in [&slow, &uploading] {
+        large.reserve(100_000).unwrap();
+    }
+    slow.note_arrival();
     admitted.reserve(REQUEST_BYTES_MAX).unwrap();
     tokio::time::advance(std::time::Duration::from_secs(2)).await;
+    uploading.note_arrival();
+    drop(uploading);
+    assert!(call(&budget).reserve(100_000).is_ok(), "only its client was slow");
     drop(slow);
     assert!(call(&budget).reserve(100_000).is_err());
+    assert!(CallMemory::forwarded(&budget, Arc::new(AllowAll)).reserve(100_000).is_ok());
     assert!(admitted.grow_to(100_000).is_ok(), "its body is still arriving");
     assert!(admitted.reserve(100_000).is_ok(), "it is a stream with a message in flight");
 }
