@@ -51,7 +51,15 @@ async fn a_stale_survivor_gives_way_to_a_node_that_it_has_never_heard_of() {
     eventually("the stale node refuses", async || stale.try_run(rebuild).await.err()?.find("ask node 4")).await;
     let has_both = |preview: &String| preview.contains(", 4. If any other") && preview.contains("and erasures after");
     let preview = eventually("both survive", async || newer.try_run(rebuild).await.ok().filter(has_both)).await;
-    newer.run(&format!("{rebuild} --confirm {}", preview.rsplit(' ').next().unwrap())).await;
+    let confirm = format!("{rebuild} --confirm {}", preview.rsplit(' ').next().unwrap());
+
+    // The confirmation is for the newer copy, so the stale node cannot use it while that is out of reach.
+    cluster.node_mut(4).pause().await.unwrap();
+    eventually("the stale node has a plan", async || stale.try_run(rebuild).await.ok()).await;
+    let refusal = stale.try_run(&confirm).await.unwrap_err();
+    assert!(refusal.contains("does not match"), "{refusal}");
+    cluster.node_mut(4).resume().unwrap();
+    eventually("the rebuild starts", async || newer.try_run(&confirm).await.ok()).await;
     eventually("the stale node has the opt-out", async || has_opt_out(&stale).await).await;
 }
 

@@ -156,12 +156,14 @@ pub(super) fn system_rebuild_to_pb(record: &SystemRebuildRecord, started: bool) 
         )
     });
     let names: Vec<_> = lost_nodes.iter().map(ToString::to_string).collect();
+    // A plan that keeps an older copy than the previewed one must not match.
+    let copies: i64 = system_complete_at.iter().chain(list_complete_at).map(|at| at.as_millisecond()).sum();
     pb::SystemRebuild {
         lost_nodes: lost_nodes.iter().map(|node| node.0).collect(),
         system_complete_time: system_complete_at.map(instant::to_pb),
         list_complete_time: list_complete_at.map(instant::to_pb),
         warning: Vec::from_iter(list.into_iter().chain(system)).join(" "),
-        confirmation: format!("remove-nodes-{}", names.join("-")),
+        confirmation: format!("remove-nodes-{}-keep-{copies:x}", names.join("-")),
         started,
     }
 }
