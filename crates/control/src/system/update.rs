@@ -209,7 +209,7 @@ impl TopologyUpdate {
     }
 
     /// Sets a shard's preferred leader for an operator. Refuses a node that is down, in maintenance or being
-    /// decommissioned.
+    /// decommissioned. A repeated call succeeds although the node has gone down since.
     pub fn choose_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
         if !self.topology.nodes.contains_key(&node) {
             return Err(no_such_node(node));
@@ -217,7 +217,8 @@ impl TopologyUpdate {
         let layout = self.layout();
         let may_lead = |node: &NodeId| layout.may_lead(*node);
         let replicas = layout.shards.get(&shard).map_or_default(Vec::as_slice);
-        if replicas.contains(&node) && !may_lead(&node) {
+        let is_repeated = replicas.first() == Some(&node) && self.topology.restriction(node).is_none();
+        if replicas.contains(&node) && !may_lead(&node) && !is_repeated {
             let eligible: Vec<String> =
                 replicas.iter().filter(|node| may_lead(node)).map(ToString::to_string).collect();
             let instead =
@@ -362,10 +363,13 @@ impl TopologyUpdate {
         }
         let operation = MoveOperation { cancelled: true, ..operation.clone() };
         self.put_operation(operation.clone());
-        // Also cancel the later moves that need this one: those of the new replica, and those to the node that keeps
-        // the old one. They have not started, because a shard runs one operation at a time.
+        // Also cancel the later moves that need this one: those of the new replica, and those to the node or into the
+        // zone that keeps the old one. They have not started, because a shard runs one operation at a time.
+        let nodes = self.layout().nodes;
+        let zone = |location: Option<ReplicaLocation>| Some(&nodes.get(&location?.node)?.zone);
         self.cancel_where_possible(|later| {
-            let needs_source = operation.from.is_some_and(|from| from.node == later.to.node);
+            let needs_zone = zone(Some(later.to)) == zone(operation.from) && zone(later.from) != zone(operation.from);
+            let needs_source = operation.from.is_some_and(|from| from.node == later.to.node || needs_zone);
             later.shard == operation.shard && later.id > id && (later.from == Some(operation.to) || needs_source)
         })?;
         Ok(operation)

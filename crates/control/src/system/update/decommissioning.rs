@@ -72,8 +72,11 @@ impl TopologyUpdate {
                  to return it to service"
             )));
         }
+        // The moves off an active node are somebody else's.
+        let was_leaving = self.topology.restriction(node).is_some();
         self.set_restriction(node, None, by, "")?;
-        self.cancel_where_possible(|operation| operation.from.is_some_and(|from| from.node == node)).map(drop)
+        let is_off_node = |operation: &MoveOperation| operation.from.is_some_and(|from| from.node == node);
+        self.cancel_where_possible(|operation| was_leaving && is_off_node(operation)).map(drop)
     }
 
     /// Removes a node that has no replicas left. Succeeds if it is already removed.

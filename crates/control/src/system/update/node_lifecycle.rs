@@ -28,7 +28,12 @@ impl TopologyUpdate {
             return Err(refused(format!("node {node} is being decommissioned, so it already leads no shards")));
         }
         let observed = self.topology.complete_observed(self.observed.clone());
-        observed.may_stop(node).map_err(|risk| ClusterError::not_yet(describe_quorum_risk(node, &risk)))?;
+        observed.may_stop(node).map_err(|risk| {
+            let is_repeated = self.topology.restriction(node) == Some(NodeRestriction::Maintenance);
+            let state =
+                if is_repeated { format!("node {node} is already in maintenance, but ") } else { String::new() };
+            ClusterError::not_yet(state + &describe_quorum_risk(node, &risk))
+        })?;
         for shard in self.topology.shards.keys() {
             let planned: Vec<_> = self.topology.planned_replicas(*shard).iter().map(|placed| placed.node).collect();
             if let Some(other) = self.other_in_maintenance(&planned, node).filter(|_| planned.contains(&node)) {

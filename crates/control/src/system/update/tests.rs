@@ -176,6 +176,18 @@ fn cancelling_a_move_cancels_dependent_moves() {
 }
 
 #[test]
+fn cancelling_a_move_cancels_one_into_the_zone_that_it_would_have_left() {
+    let mut update = cluster();
+    join(&mut update, 5);
+    for (node, zone) in update.topology.nodes.values_mut().zip(["a", "b", "c", "d", "a"]) {
+        zone.clone_into(&mut node.zone);
+    }
+    let [first, second] = [(1, 4), (2, 5)].map(|(from, to)| update.begin_move(&move_request(from, to)).unwrap());
+    update.cancel(first.id).unwrap();
+    assert!(update.topology.operations[&second.id].cancelled);
+}
+
+#[test]
 fn invalid_requests_are_refused_with_advice() {
     let mut update = cluster();
     assert_refused(update.begin_move(&move_request(4, 1)), "node 1 already has a replica of shard 0");

@@ -76,3 +76,21 @@ fn a_repeated_cancellation_returns_the_operation() {
     }
     assert_eq!(update.cancel(OperationId(9)), Err(ClusterError::NotFound { kind: "operation", id: 9 }));
 }
+
+#[test]
+fn a_repeated_recommission_leaves_later_moves_alone() {
+    let mut update = cluster();
+    let operation = update.begin_move(&move_request(1, 4)).unwrap();
+    update.recommission(NodeId(1), "ben").unwrap();
+    assert!(!update.topology.operations[&operation.id].cancelled);
+}
+
+#[test]
+fn a_repeat_after_a_failure_does_not_deny_what_is_in_effect() {
+    let mut update = cluster();
+    update.pin(SHARD, Some(NodeId(3))).unwrap();
+    update.begin_maintenance(NodeId(2), "ada", "").unwrap();
+    update.observed.unreachable = [NodeId(3)].into();
+    update.pin(SHARD, Some(NodeId(3))).unwrap();
+    assert_not_yet(update.begin_maintenance(NodeId(2), "ada", ""), "node 2 is already in maintenance, but ");
+}
