@@ -32,14 +32,18 @@ pub fn of_archive(admin::Archive { address, restorable_time, age_seconds, proble
     if problem.is_empty() { state } else { format!("{state} ({problem})") }
 }
 
-/// Sums up the health of a cluster. `stats` has the statistics of today and yesterday, as far as they are available.
+/// Sums up the health of a cluster. `stats` has the statistics of today and yesterday. `None` stands for what could
+/// not be read.
 pub fn report(
     cluster: &admin::Cluster,
-    sources: &pb::ListSourcesResponse,
-    stats: &pb::StatsResponse,
+    sources: Option<&pb::ListSourcesResponse>,
+    stats: Option<&pb::StatsResponse>,
     now: Timestamp,
 ) -> admin::Health {
-    let findings = [findings(cluster), of_sources(sources, now)].concat();
+    let findings = [findings(cluster), sources.map_or_default(|sources| of_sources(sources, now))].concat();
+    let unread = [sources.is_none().then_some("sources"), stats.is_none().then_some("statistics of journeys")];
+    let no_stats = pb::StatsResponse::default();
+    let stats = stats.unwrap_or(&no_stats);
     let manual = cluster.kill_switches.iter().filter(|switch| !switch.automatic);
     let mut warnings: Vec<_> = manual.map(kill_switch::describe).collect();
     warnings.extend(cluster.kill_switches.iter().filter_map(|switch| kill_switch::expiry(switch, stats)));
@@ -52,6 +56,8 @@ pub fn report(
         let messages = counted(row.dead, "dead message");
         format!("journey {} has {messages} to retry or drop; see `baton message list --state dead`", row.journey)
     }));
+    let unread = unread.into_iter().flatten();
+    warnings.extend(unread.map(|what| format!("the {what} could not be read, so their problems are not shown")));
     admin::Health { healthy: findings.is_empty(), findings, warnings }
 }
 

@@ -26,11 +26,6 @@ impl ClusterService {
         );
         let sources = sources.ok().and_then(Result::ok).map(Response::into_inner);
         let stats = stats.ok().and_then(Result::ok).map(Response::into_inner);
-        let unread = [sources.is_none().then_some("sources"), stats.is_none().then_some("statistics of journeys")];
-        let now = self.clock.wall_now();
-        let mut health = health::report(&cluster?, &sources.unwrap_or_default(), &stats.unwrap_or_default(), now);
-        let warning = |what| format!("the {what} could not be read, so their problems are not shown");
-        health.warnings.extend(unread.into_iter().flatten().map(warning));
-        Ok(health)
+        Ok(health::report(&cluster?, sources.as_ref(), stats.as_ref(), self.clock.wall_now()))
     }
 }

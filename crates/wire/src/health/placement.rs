@@ -31,8 +31,8 @@ pub(super) fn of_leaders(cluster: &admin::Cluster) -> Vec<Finding> {
     }
     if cluster.majority_lost {
         findings.push(majority_lost(format!(
-            "the system group or the suppression list has lost the majority of its voters (nodes {}), so no message is \
-             sent: bring them back. If their disks are gone, run `baton cluster rebuild system`",
+            "the system group or the suppression list cannot reach a majority of its voters (nodes {}), so no \
+             message is sent: bring back those that are down. If their disks are gone, run `baton cluster rebuild system`",
             list(cluster.nodes.iter().filter(|node| node.voter).map(|node| node.id))
         )));
     }

@@ -79,11 +79,10 @@ pub(super) async fn report(connection: &ClusterConnection, now: Timestamp) -> Re
     let call = async |node: baton_client::Node, request| node.cluster().get_cluster(request).await;
     let cluster = connection.client().ask(admin::GetClusterRequest {}, call).await?;
     let warnings = event_warnings(&cluster);
-    // The API key may not read the sources.
-    let sources = source::status::fetch_sources(connection, String::new()).await.unwrap_or_default();
+    let sources = source::status::fetch_sources(connection, String::new()).await.ok();
     let is_whole = cluster.shards.iter().all(|shard| shard.leader != 0);
     let stats = if is_whole { recent_stats(connection).await } else { None };
-    let health = baton_wire::health::report(&cluster, &sources, &stats.clone().unwrap_or_default(), now);
+    let health = baton_wire::health::report(&cluster, sources.as_ref(), stats.as_ref(), now);
     let findings: Vec<_> = health.findings.into_iter().map(|finding| finding.text).collect();
     let delivery_warnings = health.warnings;
     // They do not make the cluster unhealthy, because an operator cannot fix them.

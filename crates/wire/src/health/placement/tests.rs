@@ -18,8 +18,12 @@ fn check(change: impl Fn(&mut admin::Cluster), findings: &[FindingKind], warning
         ..Default::default()
     };
     change(&mut cluster);
-    let health =
-        report(&cluster, &pb::ListSourcesResponse::default(), &pb::StatsResponse::default(), Timestamp::UNIX_EPOCH);
+    let health = report(
+        &cluster,
+        Some(&pb::ListSourcesResponse::default()),
+        Some(&pb::StatsResponse::default()),
+        Timestamp::UNIX_EPOCH,
+    );
     assert_eq!(health.findings.iter().map(Finding::kind).collect::<Vec<_>>(), findings, "{health:?}");
     assert_eq!(health.healthy, findings.is_empty());
     assert_eq!(health.warnings.len(), usize::from(!warning.is_empty()), "{health:?}");
@@ -60,4 +64,13 @@ fn a_lost_majority_its_rebuild_and_an_overdue_split_are_reported() {
     check(|cluster| cluster.nodes.truncate(2), &[FindingKind::UnderReplicated], "");
     check(|cluster| cluster.shards[0].bytes = 120 << 20, &[], "");
     check(|cluster| cluster.shards[0].bytes = 121 << 20, &[], "1 shard has far more than 100 MiB");
+}
+
+#[test]
+fn what_could_not_be_read_is_named() {
+    let warnings = report(&admin::Cluster::default(), None, None, Timestamp::UNIX_EPOCH).warnings;
+    assert!(
+        warnings[0].starts_with("the sources could not") && warnings[1].starts_with("the statistics"),
+        "{warnings:?}"
+    );
 }
