@@ -38,6 +38,7 @@ pub async fn balance(system: Arc<SystemGroup>) {
             system.leader_term().filter(|_| topology.balancer.paused_at(system.now()).is_none())
         else {
             state_by_term = None;
+            failure = RepeatedFailure::default();
             continue;
         };
         // Observations from an earlier Raft term are discarded.
