@@ -93,7 +93,10 @@ async fn a_split_learns_by_segment_after_costs(nodes: usize) {
     let (vips, others): (Vec<_>, Vec<_>) = shop.messages().await.iter().filter_map(later).partition(|it| it % 2 == 0);
     assert!(vips.len() > 180 && (1..20).contains(&others.len()), "{} and {}", vips.len(), others.len());
     let explained = shop.caller.run("customer explain c500 --journey offer -v").await;
-    assert!(explained.contains("nothing 5.0%, voucher 95.0%, from fit 1, for the segment vip"), "{explained}");
+    // The scheduled fit is due too, and may have come before or after the one above.
+    let is_from =
+        |fit| explained.contains(&format!("nothing 5.0%, voucher 95.0%, from fit {fit}, for the segment vip"));
+    assert!(is_from(1) || is_from(2), "{explained}");
 
     shop.ingest(event_for_each(500..900, "Bought", &json!({"total": 10}))).await;
     shop.advance_to("2024-01-11T00:00:00Z").await;
