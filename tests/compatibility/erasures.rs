@@ -79,7 +79,7 @@ fn tombstones_and_returns_match_golden_bytes() {
 #[test]
 fn an_exported_erasure_with_links_matches_golden_bytes() {
     let full = full_tombstone();
-    let links = vec![AddressLink { kind: ChannelKind::Email, key: 1, until: at(1) }];
+    let links = vec![AddressLink { kind: ChannelKind::Email, key: 1, until: at(1), linked_at: at(3) }];
     let record = erasures::encode_exported(&full, &links);
     let written = vec![text(&RowWrite { key: "record".into(), value: Some(record.clone()) })];
     assert_eq!(written, golden("exported-erasure-2.txt", &written));

@@ -116,8 +116,13 @@ fn the_record_of_an_id_matches_golden_bytes() {
         |scope, opt_out| SuppressionChange::Own(ListKey(1), OwnStatement { scope, at: Timestamp::UNIX_EPOCH, opt_out });
     let scopes = [SuppressionScope::Marketing, SuppressionScope::Purpose("ads".parse().unwrap())];
     let mut changes = Vec::from(scopes.map(|scope| own(scope, Some(StatementBasis::Live))));
-    let links = vec![AddressLink { kind: ChannelKind::Sms, key: 2, until: Timestamp::UNIX_EPOCH }];
-    changes.extend([own(SuppressionScope::Marketing, None), rows::links_change(ListKey(1), links.clone())]);
+    let links = vec![AddressLink {
+        kind: ChannelKind::Sms,
+        key: 2,
+        until: Timestamp::UNIX_EPOCH,
+        linked_at: Timestamp::UNIX_EPOCH,
+    }];
+    changes.extend([own(SuppressionScope::Marketing, None), rows::id_links_change(ListKey(1), links.clone())]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
@@ -190,9 +195,9 @@ fn imported_entry_matches_golden_bytes() {
 
 #[test]
 fn the_address_of_an_erased_message_matches_golden_bytes() {
-    let written = [text(&rows::erased_message_write(ListKey(1), ListKey(2)))];
+    let written = [text(&rows::erased_message_write(ListKey(1), (ChannelKind::Sms, ListKey(2))))];
     assert_eq!(golden("erased-message-1.txt", &written), written);
     let directory = tempfile::tempdir().unwrap();
     let read = stored(&directory, "erased-message-1.txt");
-    assert_eq!(rows::erased_message_address(read.as_ref(), ListKey(1)).unwrap(), Some(ListKey(2)));
+    assert_eq!(rows::erased_message_address(read.as_ref(), ListKey(1)).unwrap(), Some((ChannelKind::Sms, ListKey(2))));
 }

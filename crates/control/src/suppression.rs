@@ -172,7 +172,7 @@ impl ListHasher {
         destination: &DestinationAddress,
     ) -> Result<Vec<SuppressionRecord>, ReadRowError> {
         let keys = self.keys(records, destination)?;
-        keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
+        keys.into_iter().filter_map(|key| links::completed_record(records, key, |_| false).transpose()).collect()
     }
 
     /// Reads the records of a recipient's id, and of their current and former addresses.
@@ -184,7 +184,8 @@ impl ListHasher {
         let RecipientKeys { of_id, own, former } = self.recipient_keys(records, addresses)?;
         let mut listed = RecipientSuppressions { of_id, lacks_authors: addresses.lacks_authors, ..Default::default() };
         for key in own {
-            listed.own.extend(rows::record(records, key)?);
+            // The person's own former addresses apply as such, so that their own opt-in reverses the entries.
+            listed.own.extend(links::completed_record(records, key, |linked| former.contains_key(&linked))?);
         }
         for (key, until) in former {
             listed.former.extend(rows::record(records, key)?.map(|record| record.as_of(until)));
@@ -195,6 +196,9 @@ impl ListHasher {
     /// Returns the [tags](ListKey::tag) (shortened keys) of the addresses that [`Self::listed`] reads.
     pub fn tags(&self, records: &dyn Records, addresses: &RecipientAddresses) -> Result<Vec<u32>, ReadRowError> {
         let RecipientKeys { own: mut keys, former, .. } = self.recipient_keys(records, addresses)?;
+        for key in keys.clone() {
+            keys.extend(rows::record(records, key)?.iter().flat_map(|it| &it.links).map(|link| ListKey(link.key)));
+        }
         keys.extend(former.into_keys());
         for destination in addresses.own.iter().chain(addresses.former.iter().map(|(destination, _)| destination)) {
             keys.extend(

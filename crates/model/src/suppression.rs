@@ -49,7 +49,7 @@ pub const BY_PAGE: &str = "preference page";
 /// The detail of the report that a message's recipient has left its topic only on that type of channel.
 pub const BY_CHANNEL_CHOICE: &str = "preference page, for one type of channel";
 
-/// The source of entries that are restored from an erased customer's tombstone.
+/// The source of entries that come from an erased customer's tombstone or links.
 pub const BY_ERASURE: &str = "erasure";
 
 /// Before data format 11, the source of an opt-out that a provisional customer has got from another customer.
@@ -274,7 +274,7 @@ pub struct SuppressionRecord {
     pub is_erased: bool,
     /// Statements were dropped to limit its size, so an earlier opt-out may stand for later ones.
     pub is_shortened: bool,
-    /// For an id, the addresses that the person had before an erasure, latest first.
+    /// The other addresses that an erased person with this id or last address had, latest first.
     pub links: Vec<AddressLink>,
 }
 
@@ -308,7 +308,7 @@ impl SuppressionRecord {
         for imported in &mut self.imports {
             imported.is_touched |= pairs.contains(&(imported.cause, imported.scope.clone()));
         }
-        let is_concealed = self.address.is_none() && !self.entries.is_empty();
+        let is_concealed = self.address.is_none() && !(self.entries.is_empty() && self.links.is_empty());
         if !statement.address.text.is_empty() {
             self.address = Some(statement.address.clone());
         }

@@ -1,11 +1,12 @@
 //! An erased customer does not come back by accident, and their opt-outs keep applying without a readable address.
 
 use baton_wire::pb::v1 as pb;
+use jiff::SignedDuration;
 use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::curl::curl;
 
-use super::{CustomerFixture, PUBLIC_URL, TUESDAY, columns, did, items, text, with_default_email, with_email};
+use super::{CustomerFixture, PUBLIC_URL, columns, did, items, subscription, text, with_default_email, with_email};
 use crate::harness::{apply, eventually};
 
 /// The outcome of a message to an address on the suppression list.
@@ -96,20 +97,65 @@ async fn entries_of_the_suppression_list_keep_applying_but_are_no_longer_readabl
     assert_eq!(fixture.first_outcome("new-2", "finn.former@example.org", "Joined").await, SUPPRESSED);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_entry_follows_the_returning_id_until_it_is_lifted() {
-    let fixture = CustomerFixture::start().await;
-    fixture.ingest([with_default_email("finn")]).await;
-    fixture.run("suppression add finn@example.org --reason mistaken").await;
-    fixture.erase("finn").await;
-    fixture.run("customer allow finn").await;
-    assert_eq!(fixture.first_outcome("finn", "new@example.org", "Asked").await, SUPPRESSED);
-    assert_eq!(fixture.subscriptions("finn").await, json!([]), "the profile has no copy");
+/// Runs steps for one customer, and returns the topics that they are refused in the end. `at NAME` gives them that
+/// address, `to TOPIC` subscribes them, `as NAME` continues with another id, and `return` erases and allows the id. Any
+/// other step is a command, in which `@` ends the name of an address.
+async fn refused_after(fixture: &CustomerFixture, first_id: &str, steps: &str) -> String {
+    let domain = format!("@{first_id}.example");
+    let mut id = first_id.to_owned();
+    for (number, step) in steps.split("; ").enumerate() {
+        let unique = |event| [pb::Event { message_id: number.to_string(), ..event }];
+        match step.split_once(' ').unwrap_or((step, "")) {
+            ("at", name) => fixture.ingest(unique(with_email(&id, &format!("{name}{domain}")))).await,
+            ("to", topic) => fixture.ingest(unique(subscription(&id, topic, "subscribed"))).await,
+            ("as", name) => id = format!("{first_id}-{name}"),
+            ("return", options) => {
+                fixture.erase(format!("{id} {options}").trim_end()).await;
+                fixture.run(&format!("customer allow {id}")).await;
+            }
+            _ => drop(fixture.run(&format!("suppression {} --reason test", step.replace('@', &domain))).await),
+        }
+        fixture.advance(&(fixture.now.get() + SignedDuration::from_secs(5)).to_string()).await;
+    }
+    let customer = fixture.json(&format!("customer get {id}")).await;
+    let refused = items(&customer["permissions"][0]["refused_topics"]).iter().map(|it| text(&it["topic"]));
+    refused.collect::<Vec<_>>().join(" ")
+}
 
-    fixture.run("suppression lift finn@example.org --reason mistaken").await;
-    fixture.advance(TUESDAY).await;
-    fixture.ingest([pb::Event { message_id: "again".to_owned(), ..did("finn", "Asked") }]).await;
-    assert_eq!(fixture.outcome("finn").await, "accepted");
+#[tokio::test(flavor = "multi_thread")]
+async fn an_entry_follows_an_erased_person_until_it_is_lifted_or_reversed() {
+    const ALL: &str = "news offers";
+    let fixture = CustomerFixture::start().await;
+    let table = [
+        ("at x; add x@; return; at y", ALL),
+        ("at x; add x@; return; at y; lift x@", ""),
+        ("at x; add x@; to *; return; at y", ALL),
+        ("at x; return --suppress; at y", ALL),
+        // The last address inherits from the former one.
+        ("at x; add x@; at y; return; at y", ALL),
+        ("at x; add x@; at y; return; at y; lift x@", ""),
+        ("at x; add x@; at y; to news; return; at y; to news", "offers"),
+        ("at x; add x@; at y; return; as new; at y; to news", ALL),
+        ("at x; add x@; at y; return; as new; at y; lift x@", ""),
+        ("at x; add x@; at y; return; as new; at y; lift y@", ""),
+    ];
+    for (number, (steps, expected)) in table.into_iter().enumerate() {
+        assert_eq!(refused_after(&fixture, &format!("c{number}"), steps).await, expected, "{steps}");
+    }
+    let listed = fixture.run("suppression list --lifted").await;
+    assert!(!listed.contains("y@"), "a lift makes no erased address readable: {listed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_complaint_after_the_erasure_follows_the_id_until_it_is_lifted() {
+    let fixture = CustomerFixture::start().await;
+    fixture.ingest([with_email("finn", "x@finn.example"), did("finn", "Asked")]).await;
+    let offer = fixture.deliveries().remove(0);
+    fixture.erase("finn").await;
+    fixture.run(&format!("message report finn {} complained", text(&offer["send_id"]))).await;
+    fixture.run("customer allow finn").await;
+    assert_eq!(refused_after(&fixture, "finn", "at y").await, "news offers");
+    assert_eq!(refused_after(&fixture, "finn", "lift x@").await, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

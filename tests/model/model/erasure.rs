@@ -20,7 +20,7 @@ impl Model {
                 let is_personal = entry.cause != Cause::Erasure && entry.holds.is_certain();
                 let is_kept = is_personal && !entry.is_reversed_by(&customer.opt_ins).is_possible();
                 let cause = if entry.cause == Cause::Withdrawal { entry.cause } else { Cause::Inherited };
-                OptOut { cause, holds: Truth::certain_if(is_kept), author: None, ..entry }
+                OptOut { cause, holds: Truth::certain_if(is_kept), author: None, is_linked: true, ..entry }
             })
         };
         let mut kept: Vec<_> = inherit(self.entries_at_former_addresses(id)).collect();

@@ -117,6 +117,7 @@ impl Model {
             author: None,
             is_unticked: Truth::No,
             is_event: false,
+            is_linked: false,
             via: Vec::new(),
         }
     }

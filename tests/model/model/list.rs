@@ -65,6 +65,12 @@ impl Model {
     /// Lists each customer's unsubscribes and withdrawals for their address, and for the subscribers at former ones.
     pub(super) fn list_own_opt_outs(&mut self) {
         for id in self.living().collect::<Vec<_>>() {
+            // As for any former address, another holder's opt-in at the current one may reverse what has followed.
+            let opt_ins = self.customer(id).address.map_or_default(|own| self.list(own).opt_ins.clone());
+            let linked = self.customers[id as usize].opt_outs.iter_mut().filter(|it| it.is_linked);
+            for opt_out in linked.filter(|it| it.is_reversed_by(&opt_ins).is_possible()) {
+                opt_out.holds = opt_out.holds & Truth::Maybe;
+            }
             let customer = self.customer(id).clone();
             let may_have_consented = customer.has_consented().is_possible()
                 || customer.address.is_some_and(|own| self.holders(own).contains(&own.id()))
@@ -73,6 +79,7 @@ impl Model {
             for opt_out in &customer.opt_outs {
                 let in_effect = customer.is_bound_by(opt_out);
                 let holds = match opt_out.cause {
+                    _ if opt_out.is_linked => Truth::Maybe,
                     Cause::Withdrawal if may_have_consented => in_effect & (!opt_out.is_unticked | Truth::Maybe),
                     Cause::Withdrawal => Truth::No,
                     // A subscription to one topic leaves an unsubscribe from all of them in the profile.
@@ -183,7 +190,8 @@ impl Model {
 
     pub(super) fn doubt_inherited_opt_outs(&mut self) {
         let opt_outs = self.customers.iter_mut().flat_map(|customer| &mut customer.opt_outs);
-        for opt_out in opt_outs.filter(|opt_out| opt_out.cause == Cause::Inherited) {
+        let entries = self.list.iter_mut().flat_map(|record| &mut record.entries);
+        for opt_out in opt_outs.chain(entries).filter(|it| it.cause == Cause::Inherited || it.is_linked) {
             opt_out.holds = Truth::Maybe;
         }
     }

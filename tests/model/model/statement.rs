@@ -40,6 +40,8 @@ pub(crate) struct OptOut {
     pub is_unticked: Truth,
     /// Whether it came as an event, whose replay after a restore creates its customer again.
     pub is_event: bool,
+    /// Whether it stems from an entry of an address that an erased person had, so that what ends that may end it.
+    pub is_linked: bool,
     /// What it has been through since. This explains a verdict, and changes none.
     pub via: Vec<&'static str>,
 }

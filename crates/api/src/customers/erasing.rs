@@ -162,7 +162,8 @@ impl CustomerService {
         if known.is_some_and(|known| known.allowed.is_some_and(|(at, _)| at > primary.erased_at)) {
             return Ok(());
         }
-        if !alias.is_sign_up() {
+        if self.list.has_authors() && !alias.is_sign_up() {
+            self.list.catch_up().await.map_err(ClusterError::from)?;
             self.list.share_links(primary.id, &alias).await.map_err(ClusterError::from)?;
         }
         let suppress = primary.suppressed_at.is_some();
@@ -225,21 +226,17 @@ impl CustomerService {
             None => new,
         };
         tombstone.kept.add(inherited);
-        let is_listed = Box::pin(self.link_addresses(customer, &found.profile, &mut tombstone)).await?;
         if found.is_corrupt {
             // The unreadable rows may have had an opt-out.
             tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("the id is valid"), now);
             self.delete_derived_rows(customer).await?;
         }
-        let has_opted_out =
-            is_listed || found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
-        if !customer.is_visitor() && (has_opted_out || cutoff.is_none()) {
-            self.mark_emails_as_erased(&found.profile).await?;
-        }
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.
         let mut for_list = tombstone.clone();
         for_list.addresses.iter_mut().for_each(|address| address.opt_outs.clear());
-        add_opt_outs(&mut for_list.addresses, &unlisted);
+        if !self.list.has_authors() {
+            add_opt_outs(&mut for_list.addresses, &unlisted);
+        }
         if request.suppress {
             if tombstone.suppressed_at.is_none() {
                 tombstone.suppress(now);
@@ -248,6 +245,13 @@ impl CustomerService {
         }
         let shared = self.shared_addresses(customer, &tombstone).await?;
         self.list.erase(vec![for_list.clone()], shared.clone()).await.map_err(ClusterError::from)?;
+        // This follows `suppress`, whose entries must be linked too.
+        let is_listed = Box::pin(self.link_addresses(customer, &found.profile, &unlisted, &mut tombstone)).await?;
+        let has_opted_out =
+            is_listed || found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
+        if !customer.is_visitor() && (has_opted_out || cutoff.is_none()) {
+            self.mark_emails_as_erased(&found.profile).await?;
+        }
         // Repeating a complete erasure would write the id to the log again, and so need another scrub.
         if complete.as_ref() != Some(&tombstone) {
             self.customers.erase(customer.clone(), alias_of.clone(), tombstone.clone()).await?;

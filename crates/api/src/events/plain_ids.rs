@@ -81,6 +81,8 @@ impl LocalEvents {
         if served.read_applied(move |records| is_known_customer(records, &id)).await? {
             return Ok(None);
         }
+        let erased = self.list.hasher().map_err(ClusterError::from)?.erasure_id(&plain);
+        self.list.share_links(erased, visitor).await.map_err(ClusterError::from)?;
         let request = Request::new(pb::MergeCall { customer_id: plain.to_string(), call: MergeCall::OptOuts.encode() });
         let here = |_, id| async move { Ok(pb::MergeReply { reply: self.opt_outs_here(id).await?.encode() }) };
         let reply = self

@@ -149,25 +149,39 @@ impl MessageService {
         let Some(tombstone) = tombstone.filter(|_| report.origin.stored_choice.is_none()) else {
             return Err(missing);
         };
-        if report.status != MessageStatus::Bounced && (tombstone.allowed.is_none() || has_returned) {
-            // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would create a
-            // customer.
-            match self.events.ingest_one(&report.customer, self.email_opt_out(report), ParkedEventPolicy::Store).await {
-                Ok(_) | Err(QueryError::Invalid { .. }) => {}
-                Err(error) => return Err(error),
+        let hasher = self.list.hasher().map_err(unavailable)?;
+        let named = self.statements_for_recipients(report);
+        let is_named = !named.is_empty();
+        let mut reported: Vec<_> =
+            named.iter().map(|it| (it.address.kind, hasher.address(it.address.kind, &it.address.text))).collect();
+        if is_named {
+            self.list.write_concealed_statements(named).await.map_err(unavailable)?;
+        } else {
+            let linked = self.list.report_on_linked_message(report.send, action.clone(), report.at);
+            reported.extend(linked.await.map_err(unavailable)?);
+        }
+        let is_listed = !reported.is_empty();
+        if report.status != MessageStatus::Bounced {
+            if is_listed && self.list.has_authors() {
+                self.list.link_reported(id, reported).await.map_err(unavailable)?;
+            } else if tombstone.allowed.is_none() || has_returned {
+                // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would
+                // create a customer.
+                let opt_out = self.email_opt_out(report);
+                match self.events.ingest_one(&report.customer, opt_out, ParkedEventPolicy::Store).await {
+                    Ok(_) | Err(QueryError::Invalid { .. }) => {}
+                    Err(error) => return Err(error),
+                }
             }
         }
-        let named = self.statements_for_recipients(report);
-        if !named.is_empty() {
-            return self.list.write_concealed_statements(named).await.map_err(unavailable);
+        if is_named {
+            return Ok(());
         }
-        let is_linked =
-            self.list.report_on_linked_message(report.send, action.clone(), report.at).await.map_err(unavailable)?;
         // The report may be about any of the last addresses. Marketing can stop at all of them, but receipts must not.
         let SuppressionAction::Suppress(cause @ (SuppressionCause::Complaint | SuppressionCause::Unsubscribe), _) =
             action
         else {
-            return if is_linked { Ok(()) } else { Err(missing) };
+            return if is_listed { Ok(()) } else { Err(missing) };
         };
         let opt_out = RetainedOptOut {
             cause,

@@ -4,7 +4,8 @@ use baton_control::suppression::audit::describe;
 use baton_control::suppression::new_statement_id;
 use baton_model::audit::AuditChange;
 use baton_model::suppression::{
-    DestinationAddress, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope, SuppressionStatement,
+    DestinationAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope,
+    SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -79,6 +80,12 @@ impl SuppressionService {
             .read(move |records, hasher| own.map(|one| hasher.records(records, &one)).collect::<Result<Vec<_>, _>>());
         let found: Vec<SuppressionRecord> = found.await?.into_iter().flatten().collect();
         check_narrow_lift(&found, cause, scope.as_ref())?;
+        // What an address inherits through its links is not stored in its record, so only a lift that names it ends it.
+        let is_selected = |entry: &&SuppressionEntry| {
+            entry.is_retained && cause.is_none_or(|it| it == entry.cause) && scope.iter().all(|it| *it == entry.scope)
+        };
+        let inherited = found.iter().filter(|record| !record.links.is_empty()).flat_map(|record| &record.entries);
+        let inherited: Vec<_> = inherited.filter(is_selected).map(|entry| (entry.cause, entry.scope.clone())).collect();
         addresses.extend(found.into_iter().filter_map(|record| record.address));
         addresses.sort();
         addresses.dedup();
@@ -94,11 +101,18 @@ impl SuppressionService {
         };
         let statements: Vec<SuppressionStatement> = addresses.iter().cloned().map(statement).collect();
         self.audit_list("lift", &by, self.audit_changes(&statements).await?).await?;
-        let is_turned = self.list.write_statements(statements).await?.contains(&true);
+        let by_name = |lift: &SuppressionStatement| {
+            let name = |(cause, scope)| SuppressionAction::Lift(vec![cause], Some(scope));
+            Vec::from_iter(
+                inherited.iter().cloned().map(|it| SuppressionStatement { action: name(it), ..lift.clone() }),
+            )
+        };
+        let named: Vec<_> = statements.iter().flat_map(by_name).collect();
+        let is_turned = self.list.write_statements([named, statements].concat()).await?.contains(&true);
         for address in addresses {
             self.list.notify_lifted(address, customer.clone()).await?;
         }
-        Ok(is_turned)
+        Ok(is_turned || !inherited.is_empty())
     }
 
     /// Builds the statements for a new entry. An error explains why its address could match no recipient.

@@ -10,8 +10,8 @@ use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedSta
 use baton_model::ids::{SendId, Slot, WorkspaceId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionEntry,
-    SuppressionScope, SuppressionStatement,
+    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause,
+    SuppressionEntry, SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -93,16 +93,18 @@ impl SuppressionList {
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
             for tombstone in &tombstones {
+                let links = rows::own_record(records, ListKey(tombstone.id.hash))?.map_or_default(|it| it.links);
                 for address in &tombstone.addresses {
                     let record = rows::record(records, ListKey(address.key))?;
                     if address.is_current && tombstone.expiry.is_none() {
                         changes.push(vec![SuppressionChange::MarkErased(ListKey(address.key))]);
                     }
+                    // The unsubscribes with the time of the erasure stand in for links that the list may lack.
+                    let is_linked = record.iter().flat_map(|record| &record.links).any(|link| links.contains(link));
                     let is_missing = |RetainedOptOut { cause, scope, at }: &&RetainedOptOut| {
-                        record
-                            .as_ref()
-                            .and_then(|record| record.entry(*cause, scope))
-                            .is_none_or(|known| known.at < *at || (known.at == *at && !known.is_active))
+                        let known = record.as_ref().and_then(|record| record.entry(*cause, scope));
+                        !(is_linked && *cause == SuppressionCause::Unsubscribe && *at == tombstone.erased_at)
+                            && known.is_none_or(|known| known.at < *at || (known.at == *at && !known.is_active))
                     };
                     let missing = address.opt_outs.iter().filter(is_missing);
                     let mut address_changes: Vec<_> =
@@ -157,21 +159,22 @@ impl SuppressionList {
         }
         let hasher = self.hasher()?;
         let link = |(send, address): (SendId, CanonicalAddress)| {
-            rows::erased_message_write(hasher.message(send), hasher.address(address.kind, &address.text)).into()
+            let key = hasher.address(address.kind, &address.text);
+            rows::erased_message_write(hasher.message(send), (address.kind, key)).into()
         };
         self.write(messages.into_iter().map(link).collect()).await.map(drop)
     }
 
-    /// Applies a report to the address that [`Self::link_messages`] has stored. Returns whether there is one.
+    /// Applies a report to the address that [`Self::link_messages`] has stored, and returns that address.
     pub async fn report_on_linked_message(
         &self,
         send: SendId,
         action: SuppressionAction,
         at: Option<Timestamp>,
-    ) -> Result<bool, SuppressionError> {
+    ) -> Result<Option<(ChannelKind, ListKey)>, SuppressionError> {
         self.catch_up().await?;
         let address = self.read(move |records, hasher| rows::erased_message_address(records, hasher.message(send)));
-        let Some(key) = address.await? else { return Ok(false) };
+        let Some((kind, key)) = address.await? else { return Ok(None) };
         let statement = SuppressionStatement {
             address: UNREADABLE,
             action,
@@ -181,7 +184,7 @@ impl SuppressionList {
             detail: String::new(),
         };
         self.write(vec![SuppressionChange::State { key, national: None, statement }]).await?;
-        Ok(true)
+        Ok(Some((kind, key)))
     }
 
     /// Adds entries without an author after an erasure, for each address that the customer had at that time.

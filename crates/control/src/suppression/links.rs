@@ -1,59 +1,93 @@
-//! Writes the [links](AddressLink) by which the entries of an erased person's addresses follow their ids.
+//! Reads and writes the [links](AddressLink) by which the entries of an erased person's addresses follow their ids and
+//! their last addresses.
 
 use baton_model::erasure::ErasureId;
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::Profile;
-use baton_model::suppression::AddressLink;
-use baton_model::taxonomy::Channel;
+use baton_model::suppression::{AddressLink, SuppressionRecord};
+use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
+use baton_model::time::{CLOCK_SKEW_MAX, saturating_add, to_millis};
+use baton_ports::record_store::Records;
+use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 use jiff::Timestamp;
 
 use super::{RecipientKeys, SuppressionError, SuppressionList};
 
+/// Reads the record of an address, with the opt-outs of the addresses that it links to, except those to `skip`.
+pub(super) fn completed_record(
+    records: &dyn Records,
+    key: ListKey,
+    skip: impl Fn(ListKey) -> bool,
+) -> Result<Option<SuppressionRecord>, ReadRowError> {
+    let Some(mut record) = rows::record(records, key)? else { return Ok(None) };
+    for link in record.links.clone().into_iter().filter(|link| !skip(ListKey(link.key))) {
+        record.inherit(link, rows::record(records, ListKey(link.key))?.unwrap_or_default());
+    }
+    Ok(Some(record))
+}
+
 impl SuppressionList {
-    /// Links the id of a customer who is being erased to those of their addresses that have opt-outs. Returns whether
-    /// there are any.
+    /// Links the id of a customer who is being erased to those of their addresses that have opt-outs, and returns
+    /// whether there are any. The current addresses with the keys in `heirs` are linked to the former ones too.
     pub async fn link_addresses(
         &self,
         id: CustomerId,
         profile: Profile,
         channels: &[Channel],
+        heirs: Vec<u128>,
     ) -> Result<bool, SuppressionError> {
         let person = CustomerRecipient { id: &id, profile: &profile };
         let all: Vec<_> = channels.iter().map(|channel| self.addresses_of(channel, person)).collect();
-        let erased = self.hasher()?.erasure_id(&id);
+        let linked_at = to_millis(self.clock.now());
         self.catch_up().await?;
-        let links = self.read(move |records, hasher| {
+        let changes = self.read(move |records, hasher| {
             let person = CustomerRecipient { id: &id, profile: &profile };
-            let mut links = Vec::new();
+            let mut changes = Vec::new();
             for addresses in all {
+                let kind = addresses.kind;
                 let RecipientKeys { of_id, own, former } = hasher.recipient_keys(records, &addresses)?;
                 let earlier = of_id.map_or_default(|record| record.links);
-                for (key, until) in own.into_iter().map(|key| (key, Timestamp::MAX)).chain(former) {
+                let mut links = Vec::new();
+                for (key, until) in own.iter().map(|key| (*key, Timestamp::MAX)).chain(former) {
                     let Some(record) = rows::record(records, key)? else { continue };
                     let newest = record.statements.iter().map(|statement| statement.at).max();
                     // An earlier link must also cover what the person has reversed since their return.
                     let is_needed = earlier.iter().any(|link| link.key == key.0)
-                        || record.as_of(until).entries_following(person, addresses.kind).next().is_some();
-                    let link = |newest| AddressLink { kind: addresses.kind, key: key.0, until: until.min(newest) };
+                        || record.as_of(until).entries_following(person, kind).next().is_some();
+                    let link = |newest| AddressLink { kind, key: key.0, until: until.min(newest), linked_at };
                     links.extend(newest.filter(|_| is_needed).map(link));
                 }
+                if links.is_empty() {
+                    continue;
+                }
+                changes.push(rows::id_links_change(hasher.customer(&id), links.clone()));
+                links.retain(|link| !own.contains(&ListKey(link.key)));
+                let heirs = own.iter().filter(|key| heirs.contains(&key.0));
+                changes.extend(heirs.map(|key| rows::address_links_change(*key, links.clone())));
             }
-            Ok(links)
+            Ok(changes)
         });
-        let links = links.await?;
-        let has_links = !links.is_empty();
-        self.add_links([(erased, links)]).await?;
-        Ok(has_links)
+        Ok(!self.write(changes.await?).await?.is_empty())
     }
 
-    /// Gives the links of one of a person's ids to another, at a merge or when an alias is erased.
+    /// Links an erased id to the addresses at which its holder has just opted out, through one of their old messages.
+    pub async fn link_reported(
+        &self,
+        id: ErasureId,
+        addresses: Vec<(ChannelKind, ListKey)>,
+    ) -> Result<(), SuppressionError> {
+        let linked_at = to_millis(self.clock.now());
+        // Another node's clock has dated the entry.
+        let until = saturating_add(linked_at, CLOCK_SKEW_MAX);
+        let link = |(kind, ListKey(key))| AddressLink { kind, key, until, linked_at };
+        self.add_links([(id, addresses.into_iter().map(link).collect())]).await
+    }
+
+    /// Gives the links of one of a person's ids to another. It reads the local copy, so [catch up](Self::catch_up)
+    /// first if they may be new.
     pub async fn share_links(&self, from: ErasureId, to: &CustomerId) -> Result<(), SuppressionError> {
-        if !self.has_authors() {
-            return Ok(());
-        }
-        self.catch_up().await?;
         let record = self.read(move |records, _| rows::own_record(records, ListKey(from.hash))).await?;
         self.add_links([(self.hasher()?.erasure_id(to), record.map_or_default(|record| record.links))]).await
     }
@@ -64,7 +98,7 @@ impl SuppressionList {
         all: impl IntoIterator<Item = (ErasureId, Vec<AddressLink>)>,
     ) -> Result<(), SuppressionError> {
         let with_links = all.into_iter().filter(|(_, links)| !links.is_empty());
-        let changes = with_links.map(|(id, links)| rows::links_change(ListKey(id.hash), links)).collect();
+        let changes = with_links.map(|(id, links)| rows::id_links_change(ListKey(id.hash), links)).collect();
         self.write(changes).await.map(drop)
     }
 }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use super::{ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, may_contact};
 use crate::profile::{ALL_TOPICS, Consent, Profile, StatedFact, Subscription};
 use crate::send::Category;
-use crate::suppression::{SuppressionCause, SuppressionEntry};
+use crate::suppression::{SuppressionCause, SuppressionEntry, SuppressionRecord};
 use crate::taxonomy::{Channel, ChannelKind, Taxonomy};
 
 /// Whether a customer gets marketing by email. The first state that applies is theirs.
@@ -111,10 +111,9 @@ fn refusals(
     channels: &[&Channel],
     taxonomy: &Taxonomy,
 ) -> Vec<(EmailState, Origin)> {
-    let own = suppressions.own.iter().flat_map(|record| &record.entries);
-    let former = suppressions.former.iter().flat_map(|record| &record.entries);
-    let entries = own.chain(former.filter(|entry| entry.cause != SuppressionCause::Bounce));
-    let listed = entries.filter(|entry| entry.is_active).map(|SuppressionEntry { cause, at, by, .. }| {
+    let own = suppressions.own.iter().flat_map(|record| &record.entries).filter(|entry| entry.is_active);
+    let former = suppressions.former.iter().flat_map(SuppressionRecord::personal_entries);
+    let listed = own.chain(former).map(|SuppressionEntry { cause, at, by, .. }| {
         let state = match cause {
             SuppressionCause::Complaint => EmailState::Complained,
             SuppressionCause::Bounce => EmailState::Bounced,

@@ -180,17 +180,15 @@ impl RecipientSuppressions {
 }
 
 impl SuppressionRecord {
-    /// Returns the entries that would follow the person from this address to another of its type.
+    /// Returns the entries that would follow the person from this address to another of its type. An opt-in to one
+    /// topic leaves a general entry in effect for the others, and so does a subscription to all topics.
     pub fn entries_following<'a>(
         &'a self,
         person: CustomerRecipient<'a>,
         kind: ChannelKind,
     ) -> impl Iterator<Item = &'a SuppressionEntry> {
-        self.entries.iter().filter(move |entry| {
-            entry.is_active
-                && entry.cause != SuppressionCause::Bounce
-                && person.opted_in_at(&entry.scope, kind) <= Some(entry.at)
-        })
+        self.personal_entries()
+            .filter(move |entry| entry.scope.is_general() || person.opted_in_at(&entry.scope, kind) <= Some(entry.at))
     }
 }
 

@@ -297,7 +297,7 @@ proptest! {
 
     #[test]
     fn copies_give_the_same_links_in_any_order(all in proptest::collection::vec((0..200_u128, 0..9_i64), 0..400)) {
-        let link = |&(key, second): &(u128, i64)| AddressLink { kind: ChannelKind::Email, key, until: at(second) };
+        let link = |&(key, second): &(u128, i64)| AddressLink { kind: ChannelKind::Email, key, until: at(second / 2), linked_at: at(second) };
         let copy = |some: &[_]| SuppressionRecord { links: some.iter().map(link).collect(), ..Default::default() };
         let links = joined(all.chunks(50).map(copy)).links;
         prop_assert_eq!(&joined(all.rchunks(7).map(copy)).links, &links);

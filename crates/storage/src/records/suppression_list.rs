@@ -247,9 +247,18 @@ pub fn own_record(records: &dyn Records, id: ListKey) -> Result<Option<Suppressi
 }
 
 /// Returns the change that adds links to the record of a customer id.
-pub fn links_change(id: ListKey, links: Vec<AddressLink>) -> SuppressionChange {
-    let record = record::write(&SuppressionRecord { links, ..SuppressionRecord::default() }, DataFormat::NEWEST);
-    RowWrite { key: key_of(RowKind::OwnOptOuts, &[id]), value: Some(record) }.into()
+pub fn id_links_change(id: ListKey, links: Vec<AddressLink>) -> SuppressionChange {
+    links_change(key_of(RowKind::OwnOptOuts, &[id]), links)
+}
+
+/// Returns the change that adds links to the record of an address.
+pub fn address_links_change(address: ListKey, links: Vec<AddressLink>) -> SuppressionChange {
+    links_change(key_of(RowKind::Suppression, &[address]), links)
+}
+
+fn links_change(key: Bytes, links: Vec<AddressLink>) -> SuppressionChange {
+    let record = SuppressionRecord { links, ..SuppressionRecord::default() };
+    RowWrite { key, value: Some(record::write(&record, DataFormat::NEWEST)) }.into()
 }
 
 /// Reads the records of addresses after `after`, in key order.
@@ -291,12 +300,15 @@ pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<
 }
 
 /// Returns the write that links a message of an erased customer to the address that it went to.
-pub fn erased_message_write(message: ListKey, address: ListKey) -> RowWrite {
+pub fn erased_message_write(message: ListKey, address: (ChannelKind, ListKey)) -> RowWrite {
     write(key_of(RowKind::ErasedMessage, &[message]), &address)
 }
 
 /// Reads the address that [`erased_message_write`] has stored.
-pub fn erased_message_address(records: &dyn Records, message: ListKey) -> Result<Option<ListKey>, ReadRowError> {
+pub fn erased_message_address(
+    records: &dyn Records,
+    message: ListKey,
+) -> Result<Option<(ChannelKind, ListKey)>, ReadRowError> {
     get(records, &key_of(RowKind::ErasedMessage, &[message]))
 }
 

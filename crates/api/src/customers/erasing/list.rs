@@ -77,11 +77,13 @@ impl CustomerService {
         Ok(hashed)
     }
 
-    /// Lets the entries of the customer's addresses follow their id, and returns whether there are any.
+    /// Lets the entries of the customer's addresses follow their id and the current addresses that have
+    /// [`Self::unlisted_opt_outs`]. Returns whether there are any entries.
     pub(super) async fn link_addresses(
         &self,
         id: &CustomerId,
         profile: &Profile,
+        unlisted: &[(u128, RetainedOptOut)],
         tombstone: &mut Tombstone,
     ) -> Result<bool, ClusterError> {
         if !self.list.has_authors() {
@@ -90,7 +92,9 @@ impl CustomerService {
             return Ok(copies != RetainedState::default());
         }
         // The id of a sign-up returns only with the same address.
-        Ok(!id.is_sign_up() && self.list.link_addresses(id.clone(), profile.clone(), &self.address_channels()).await?)
+        let heirs = unlisted.iter().map(|(key, _)| *key).collect();
+        let channels = self.address_channels();
+        Ok(!id.is_sign_up() && self.list.link_addresses(id.clone(), profile.clone(), &channels, heirs).await?)
     }
 
     /// A shop may remove an address when it closes the account, and request the erasure afterwards. The last address

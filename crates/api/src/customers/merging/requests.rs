@@ -107,6 +107,7 @@ impl Merger {
             let tokens = state.profile.devices.keys().cloned().collect();
             let list = &self.service.list;
             list.hand_over_tokens(tokens, other.clone(), customer.clone()).await.map_err(ClusterError::from)?;
+            list.catch_up().await.map_err(ClusterError::from)?;
             let from = list.hasher().map_err(ClusterError::from)?.erasure_id(other);
             list.share_links(from, customer).await.map_err(ClusterError::from)?;
             for (_, listed) in list.records_of_ids(vec![other.clone()]).await.map_err(ClusterError::from)? {

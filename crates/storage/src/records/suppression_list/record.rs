@@ -13,7 +13,7 @@ const VERSION: u8 = 5;
 
 layout_struct!(StoredStatement { at, delay, kind, cause, scope, author, id, by, detail });
 layout_enum!(StatementKind { 1 => Lift, 2 => Annulment, 3 => Retained, 4 => OptOut, 5 => Attribution(before) });
-layout_struct!(AddressLink { kind, key, until });
+layout_struct!(AddressLink { kind, key, until, linked_at });
 layout_struct!(ImportedEntry { cause, scope, import, statement, is_touched });
 
 pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
