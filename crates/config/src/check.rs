@@ -12,7 +12,8 @@ use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
 
 use super::access::{self, SECRET_CHARS_MIN};
-use super::error::NodeConfigError;
+use super::error::{NodeConfigError, suggest};
+use super::raw_value::RawValue;
 use super::{ActorsSection, ClusterConfig, Config, DeliveryConfig, ProviderKind, RaftConfig, StorageConfig};
 
 /// Ten years in days: more than any retention needs, less than what calendars overflow at.
@@ -108,6 +109,21 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), NodeConfigError> {
     check_range("cluster.format_max", cluster.format_max, DataFormat::OLDEST.0..=DataFormat::NEWEST.0)?;
     // Duplicates are recognised by the event's history row, so the window cannot exceed the history.
     check_range("cluster.dedup_days", cluster.dedup_days, 1..=cluster.history_days)
+}
+
+/// Refuses a key that a provider of its type does not have, such as a misspelt limit. The parser skips those.
+pub(super) fn provider_keys(config: &Config, raw: &RawValue) -> Result<(), NodeConfigError> {
+    for (name, provider) in &config.delivery.providers {
+        let key = format!("delivery.providers.{name}");
+        let provider = serde_json::to_value(provider).unwrap_or_default();
+        let known: Vec<&str> = provider.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
+        let mut names = raw.find(&key).into_iter().flat_map(RawValue::names);
+        if let Some(name) = names.find(|name| !known.contains(&name.as_str())) {
+            let message = format!("is not a key of this type of provider: expected {}", suggest(name, &known));
+            return Err(NodeConfigError::new(format!("{key}.{name}"), message));
+        }
+    }
+    Ok(())
 }
 
 fn raft(raft: &RaftConfig) -> Result<(), NodeConfigError> {

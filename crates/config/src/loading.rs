@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::check::check;
+use super::check::{check, provider_keys};
 use super::error::NodeConfigError;
 use super::raw_value::{RawData, RawValue, ValueOrigin};
 use super::reader::read;
@@ -59,7 +59,7 @@ impl LoadedConfig {
         secret_files::read(&mut raw, secret_files::credentials_directory().as_deref())?;
         let mut config: Config = read(&raw)?;
         config.cluster.complete_from_token().map_err(|error| error.with_origin_from(&raw))?;
-        check(&config).map_err(|error| error.with_origin_from(&raw))?;
+        provider_keys(&config, &raw).and_then(|()| check(&config)).map_err(|error| error.with_origin_from(&raw))?;
         config.node.advertise_names(|key| match &raw.find(&format!("node.{key}"))?.data {
             RawData::Text(address) => Some(address.clone()),
             RawData::List(_) | RawData::Table(_) => None,

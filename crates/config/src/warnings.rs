@@ -1,8 +1,6 @@
 //! Warns about settings that have no effect. They are not errors, because a node may have run with them for years.
 
-use std::collections::BTreeSet;
-
-use super::error::{NodeConfigError, suggest};
+use super::error::NodeConfigError;
 use super::raw_value::RawValue;
 use super::{Config, ProviderKind, ProviderSection, address, read_recipe};
 
@@ -11,9 +9,6 @@ pub(super) fn collect(config: &Config, raw: &RawValue) -> Vec<NodeConfigError> {
     let mut warnings = Vec::new();
     for (name, provider) in &config.delivery.providers {
         let key = format!("delivery.providers.{name}");
-        if let Some(table) = raw.find(&key) {
-            warnings.extend(unknown_keys(&key, provider, table));
-        }
         warnings.extend(without_effect(&key, provider));
         if let ProviderKind::Smtp { inbound, .. } = &provider.kind {
             if inbound.webhook_password.is_some() && config.public.listen.is_none() {
@@ -43,23 +38,6 @@ pub(super) fn collect(config: &Config, raw: &RawValue) -> Vec<NodeConfigError> {
         warnings.push(NodeConfigError::new("public.url", message));
     }
     warnings.into_iter().map(|warning| warning.with_origin_from(raw)).collect()
-}
-
-/// Keys that a provider of this type does not have.
-fn unknown_keys(key: &str, provider: &ProviderSection, table: &RawValue) -> Vec<NodeConfigError> {
-    let provider = serde_json::to_value(provider).unwrap_or_default();
-    let known: BTreeSet<&str> = provider.as_object().into_iter().flatten().map(|(name, _)| name.as_str()).collect();
-    let known: Vec<&str> = known.into_iter().collect();
-    let unknown = table.names().filter(|name| !known.contains(&name.as_str()));
-    unknown
-        .map(|name| {
-            let message = format!(
-                "has no effect because this type of provider has no such key: expected {}",
-                suggest(name, &known)
-            );
-            NodeConfigError::new(format!("{key}.{name}"), message)
-        })
-        .collect()
 }
 
 /// Warns about keys that take effect only with another key or another value.

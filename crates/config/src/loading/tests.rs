@@ -265,6 +265,12 @@ fn errors_name_the_origin_the_key_and_the_expected_value() {
             "delivery.providers.a.type is `mail`: expected `file`, `webhook`, `call`, `smtp` or `http`",
         ),
         ("[delivery.providers]\na = 'x'\n", "", "", "delivery.providers.a is not a table"),
+        (
+            "[delivery.providers.a]\ntype = 'file'\npath = 'x'\nper_secnd = 1\n",
+            "",
+            "",
+            ":4: delivery.providers.a.per_secnd is not a key of this type of provider: expected `per_second`",
+        ),
     ];
     for (toml, variable, value, expected) in table {
         let error = load_with_environment(toml, &[(variable, value)]).unwrap_err();
@@ -275,16 +281,7 @@ fn errors_name_the_origin_the_key_and_the_expected_value() {
 #[test]
 fn ineffective_settings_warn_with_a_suggestion() {
     let table = [
-        (
-            format!("{RELAY}pasword = 'x'\n"),
-            "delivery.providers.relay.pasword has no effect because this type of provider has no such key: \
-             expected `password`",
-        ),
         (RELAY.to_owned(), "delivery.providers.relay.user has no effect without `password`"),
-        (
-            "[delivery.providers.a]\ntype = 'file'\npath = 'x'\nport = 1\n".to_owned(),
-            "delivery.providers.a.port has no effect",
-        ),
         (
             "[delivery.providers.a]\ntype = 'call'\nhosts = ['https://API.example.com/']\n".to_owned(),
             "use `api.example.com`",
