@@ -63,6 +63,7 @@ kind: Journey
 id: cart
 category: transactional
 entry: {event: Browsed}
+reentry: {on_duplicate_key: ignore}
 steps: [{id: wait, delay: {for: 4d}}, {id: remind, message: {channel: app, template: reminder}}]
 ---
 kind: Journey

@@ -32,7 +32,8 @@ category: transactional
 entry: {api: true, key: event.properties.idempotency_key}
 steps: [{id: send, message: {channel: sms, template: code}}]
 ---
-{kind: Journey, id: slow, category: transactional, entry: {api: true}, steps: [{id: wait, delay: {for: 1d}}]}
+{kind: Journey, id: slow, category: transactional, entry: {api: true}, reentry: {on_duplicate_key: ignore},
+ steps: [{id: wait, delay: {for: 1d}}]}
 ";
 
 async fn start() -> NodeProcess {

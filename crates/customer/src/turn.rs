@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use baton_governance::{OutboxChange, Provenance, SendIntent};
 use baton_journey::definitions::Definitions;
-use baton_journey::journey::Journey;
+use baton_journey::journey::{Journey, OnDuplicateKey};
 use baton_model::decision::DecisionCause;
 use baton_model::event::EventWarning;
 use baton_model::format::DataFormat;
@@ -138,6 +138,16 @@ impl Turn<'_> {
     /// Whether the decision follows the rules that came with a data format.
     pub fn supports(&self, feature: DataFormat) -> bool {
         self.environment.settings.format >= feature
+    }
+
+    /// Returns [`Journey::on_duplicate_key`] in the cluster's data format.
+    pub fn on_duplicate_key(&self, journey: &Journey) -> OnDuplicateKey {
+        journey.on_duplicate_key(self.environment.settings.format)
+    }
+
+    /// Returns [`Journey::runs_for_each_event`] in the cluster's data format.
+    pub fn runs_for_each_event(&self, journey: &Journey) -> bool {
+        journey.runs_for_each_event(self.environment.settings.format)
     }
 
     /// Returns the journey in the enrolment's version, or `None` if that is no longer available.

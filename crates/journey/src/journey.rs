@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::budget::Budget;
 use baton_model::form_link::FormLink;
+use baton_model::format::DataFormat;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{
@@ -83,6 +84,8 @@ pub struct Journey {
     pub designs: ExperimentDesigns,
     /// The ids of the steps in its document, which are those that rules can name. Compilation can add further steps.
     pub written_steps: BTreeSet<StepId>,
+    /// The ids of those written steps that have no `next`.
+    pub(crate) steps_without_next: BTreeSet<StepId>,
     /// The steps, in list order; never empty. The first is where an enrolment starts.
     pub steps: Vec<JourneyStep>,
 }
@@ -117,10 +120,35 @@ impl Journey {
         fields
     }
 
-    /// Whether each event gets an enrolment of its own, although the entry has no key. Such an enrolment lasts only
-    /// until its messages are sent, so refusing a second event in that time would lose receipts at random.
-    pub fn runs_for_each_event(&self) -> bool {
-        self.category == Category::Transactional && self.is_plain_notice()
+    /// Whether each event gets an enrolment of its own, although the entry has no key. Refusing a second event while
+    /// the first one's message waits would lose receipts, notices and the items of a digest at random.
+    pub fn runs_for_each_event(&self, format: DataFormat) -> bool {
+        if format < DataFormat::NO_IGNORED_EVENTS {
+            return self.category == Category::Transactional && self.is_plain_notice();
+        }
+        let needs_each_event = || match self.category {
+            Category::Transactional => true,
+            Category::Service => !self.has_wait() || self.has_digest(),
+            Category::Marketing => self.has_digest(),
+        };
+        self.entry.is_keyless_event() && self.reentry.is_default && needs_each_event()
+    }
+
+    /// What a trigger does while an enrolment with the same key is live. Unless the author has chosen, it restarts a
+    /// journey whose date it may have moved.
+    pub fn on_duplicate_key(&self, format: DataFormat) -> OnDuplicateKey {
+        self.reentry.on_duplicate_key.unwrap_or_else(|| {
+            let restarts =
+                format >= DataFormat::NO_IGNORED_EVENTS && self.has_movable_date() && !self.runs_for_each_event(format);
+            if restarts { OnDuplicateKey::Restart } else { OnDuplicateKey::Ignore }
+        })
+    }
+
+    /// Whether it waits for a date in its entry event, or for the date in a trait at which customers also enter.
+    pub(crate) fn has_movable_date(&self) -> bool {
+        let enters_on_date = self.entry.customer_date().is_some_and(|date| !date.yearly);
+        let mut dates = self.steps.iter().filter_map(JourneyStep::date_reads);
+        dates.any(|reads| (reads.context && !self.entry.events.is_empty()) || (reads.traits && enters_on_date))
     }
 
     /// Whether it answers an event without waiting, and its author has not said what a second event should do.
@@ -337,8 +365,8 @@ pub struct ReentryRules {
     pub min_interval: Option<CalendarSpan>,
     /// The most live enrolments of this journey one customer may have, over all keys.
     pub max_concurrent: Option<u32>,
-    /// What a trigger does while an enrolment with the same key is active.
-    pub on_duplicate_key: OnDuplicateKey,
+    /// What the document says. Decisions use [`Journey::on_duplicate_key`].
+    pub(crate) on_duplicate_key: Option<OnDuplicateKey>,
     /// Whether the document has no `reentry`.
     pub is_default: bool,
 }

@@ -47,6 +47,8 @@ impl DataFormat {
     pub const MERGING: Self = Self(11);
     /// A rule can ask for unsigned events.
     pub const UNSIGNED_IN_RULES: Self = Self(11);
+    /// Without `reentry`, a further event is not ignored: it gets its own notice or digest item, or moves the date.
+    pub const NO_IGNORED_EVENTS: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
     /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.

@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use serde_json::json;
 use tests::waiting::eventually;
 
-use super::{CampaignFixture, journey, note};
+use super::{CampaignFixture, journey, message, note};
 use crate::harness::files;
 
 /// The code of each error and warning, with the word at its position.
@@ -60,7 +60,7 @@ async fn each_mistake_has_its_code_and_position() {
     };
     shop.apply(&loans("steps: [{id: collect, digest: {window: {fixed: 1h}}}, {id: end, exit: done}]")).await;
     let redirected = loans("steps: [{id: end, exit: done}], running: {policy: follow, redirects: {collect: end}}");
-    assert!(shop.run("apply", &redirected).await.contains("reaches `end` only once"));
+    check(redirected, &["invalid_value {collect:"]).await;
     let shared = format!("{}\n---\n{}", note("*|FNAME|* {{ customer.city }}"), journey("other", "entry: {api: true}"));
     let applied = shop.run("apply", &shared).await;
     for words in ["2 documents published", "also affects the journey `offer`", "merge tag"] {
@@ -68,4 +68,21 @@ async fn each_mistake_has_its_code_and_position() {
     }
     let audience = shop.caller.run("journey audience other").await;
     assert!(audience.contains("merge tag") && audience.contains("`customer.city` has no valid value"), "{audience}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_document_that_would_be_refused_blocks_no_other_and_shows_in_health() {
+    let shop = CampaignFixture::start().await;
+    let segment = |within: &str| format!("{{kind: Segment, id: mailed, rule: {{message: {{within: {within}}}}}}}");
+    let with_note = |text| format!("{}\n---\n{}", note(text), segment("300d"));
+    shop.apply(&with_note("Wrong")).await;
+    shop.caller.run("cluster settings --history-days 200").await;
+    let health = shop.caller.run("cluster health").await;
+    assert!(health.contains("Segment/mailed could not be published today"), "{health}");
+
+    assert!(message(&shop.apply(&with_note("Corrected")).await, "window_too_long").contains("`300d`"));
+    let request = pb::ApplyRequest { files: files(&segment("301d")), ..Default::default() };
+    shop.node.connection().definitions().apply(request).await.unwrap_err();
+    shop.apply(&segment("200d")).await;
+    assert!(!shop.caller.run("cluster health").await.contains("Segment/mailed"));
 }

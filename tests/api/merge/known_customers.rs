@@ -47,6 +47,18 @@ async fn an_alias_event_merges_no_known_customer_but_a_call_does_after_a_preview
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_merge_keeps_the_receipts_of_both_ids() {
+    let fixture = start().await;
+    let receipt = "{kind: Journey, id: receipt, category: transactional, entry: {event: Paid}, \
+        steps: [{id: wait, delay: {for: 1h}}, {id: thank, message: {channel: app, template: hello}}]}";
+    apply(&fixture.node, receipt).await;
+    fixture.ingest(["cem", "cem-old"].into_iter().flat_map(|id| [with_default_email(id), did(id, "Paid")])).await;
+    fixture.run("customer merge cem-old cem --reason test").await;
+    fixture.advance(TUESDAY).await;
+    assert_eq!(fixture.sent(), ["cem: Hello"; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_merge_keeps_the_newest_digest_item_of_each_key() {
     let fixture = start().await;
     let documents = "

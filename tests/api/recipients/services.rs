@@ -72,7 +72,7 @@ async fn every_receipt_is_sent_and_nothing_blocks_a_login_code() {
         steps: [{id: send, message: {channel: email, template: note}}]}";
     shop.operator.apply(notice).await;
     shop.join("dan").await;
-    assert_eq!(shop.ingest(many("dan", "Closed", 2, 0)).await, ["not_started"], "the first notice is pending");
+    assert_eq!(shop.ingest(many("dan", "Closed", 2, 0)).await, [""; 0], "the first notice is pending");
     for (customer, name, count) in
         [("ada", "Assigned", 102), ("ada", "receipt-email", 51), ("ben", "receipt-email", 160)]
     {
@@ -81,11 +81,11 @@ async fn every_receipt_is_sent_and_nothing_blocks_a_login_code() {
     let health = shop.operator.run("cluster health").await;
     assert!(health.contains("journey receipt-email has 10 enrolments waiting for a place"), "{health}");
     assert_eq!(shop.ingest(many("cleo", "Assigned", 30, 30_000)).await, [""; 0]);
-    for customer in ["ada", "ben", "cleo"] {
+    for customer in ["ada", "ben", "cleo", "dan"] {
         shop.code(customer, &format!("code-{customer}"), &format!("{customer}@example.org")).await;
     }
     shop.operator.run("cluster kill-switch --everything --off").await;
-    for (customer, receipts) in [("ada", 51), ("ben", 160), ("cleo", 0)] {
+    for (customer, receipts) in [("ada", 51), ("ben", 160), ("cleo", 0), ("dan", 2)] {
         assert_eq!(shop.received(customer, customer).await.len(), receipts);
         assert_eq!(shop.received_so_far(&format!("code-{customer}")).len(), 1);
     }

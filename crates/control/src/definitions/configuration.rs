@@ -1,16 +1,25 @@
-//! Reports the documents that need something which this node's configuration lacks.
+//! Reports the documents that need something which this node's configuration lacks, and the stored ones that a publish
+//! would refuse.
 
 use baton_journey::document::{Document, DocumentKind};
+use baton_journey::publish::stored_refusals;
 use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentDiagnostic;
 
 use super::{CompiledDocuments, DefinitionStore, to_diagnostic};
+use crate::settings::history_retention;
 
 impl DefinitionStore {
     /// Describes the stored messages that this node does not send, because of an obstacle to opting out.
     pub fn withheld_messages(&self) -> Vec<String> {
         self.newest().current().withheld_messages(self.has_links, self.clock.now())
+    }
+
+    /// Describes the stored documents that would lose a message, or send a wrong one.
+    pub fn stored_refusals(&self) -> Vec<String> {
+        let history = history_retention(self.system.topology().cluster.as_ref());
+        stored_refusals(self.newest().current(), history, self.clock.now())
     }
 
     pub(super) fn configuration_warnings(

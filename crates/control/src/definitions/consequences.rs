@@ -10,7 +10,6 @@ use baton_journey::journey::{Journey, RunningPolicy};
 use baton_journey::publish::{broadcast_warnings, likely_mistakes};
 use baton_journey::references::{DocumentDependents, DocumentKey};
 use baton_journey::step::message::MessageStep;
-use baton_journey::step::{JourneyStep, StepKind};
 use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::plural::agreeing;
@@ -75,7 +74,6 @@ impl PublishDiff<'_> {
             }
             if let Some((old, new)) = self.before.journeys.get(id).zip(next.journeys.get(id)) {
                 warnings.extend(verdict_restart_warning(document, old, new));
-                warnings.extend(removed_digest_warning(document, old, new));
                 outdated.extend(outdated_steps(document, old, new, &edited));
             }
         }
@@ -187,21 +185,6 @@ fn verdict_restart_warning(document: &Document, old: &Journey, new: &Journey) ->
             document.diagnostic(DiagnosticCode::VerdictRestarts, &DocumentPath::root(), message)
         },
     )
-}
-
-/// Warns if enrolments leave a digest for another type of step, because each of them stands for all of its items.
-fn removed_digest_warning(document: &Document, old: &Journey, new: &Journey) -> Option<DocumentError> {
-    let is_digest = |step: &JourneyStep| matches!(step.kind, StepKind::Digest(_));
-    let (from, to) = new.running.redirects.iter().find(|(from, to)| {
-        old.find(from).is_some_and(|(_, step)| is_digest(step))
-            && !new.find(to).is_some_and(|(_, step)| is_digest(step))
-    })?;
-    let message = format!(
-        "a customer who waits at the digest `{from}` reaches `{to}` only once, for all their items: print \
-         `context.digest.items` there, or use `policy: pin` so that open digests finish as before"
-    );
-    let path = DocumentPath::root().field("running").field("redirects");
-    Some(document.diagnostic(DiagnosticCode::LikelyMistake, &path, message))
 }
 
 /// Returns the message steps whose new text will not reach customers who are already enrolled.

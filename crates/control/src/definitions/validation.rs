@@ -13,7 +13,7 @@ use baton_journey::document::{Document, DocumentKind, overlay};
 use baton_journey::error::DocumentError;
 use baton_journey::parse::parse_all;
 use baton_journey::publish::{
-    check_dates, check_format, check_links, check_live_documents, check_migrations, long_message_windows, unseen_names,
+    check_dates, check_format, check_links, check_live_documents, check_migrations, check_refusals, unseen_names,
 };
 use baton_journey::references::DocumentKey;
 use baton_journey::text::SourceText;
@@ -98,6 +98,7 @@ impl DefinitionStore {
         };
         let (mut compiled, affected_documents) = run_blocking_locked(&guard, compile).await??;
         check_changes(&compiled, before, &affected_documents, &changed, self.system.format(), self.has_links)?;
+        check_refusals(&changed, &compiled.definitions, before, history).map_err(|errors| invalid(&errors))?;
 
         let now = self.clock.now();
         let definitions = Arc::make_mut(&mut compiled.definitions);
@@ -125,12 +126,9 @@ impl DefinitionStore {
         let mut warnings = self.configuration_warnings(&compiled, &affected_documents);
         warnings.extend(ignored);
         warnings.extend(mistake_warnings(&examined, &affected_documents, &compiled));
-        warnings.extend(
-            examined
-                .iter()
-                .flat_map(|document| long_message_windows(document, set, history))
-                .map(|it| to_diagnostic(&it)),
-        );
+        // Only unchanged documents can have these by now.
+        let refusals = check_refusals(&submitted, set, before, history).err().unwrap_or_default();
+        warnings.extend(refusals.iter().map(to_diagnostic));
         warnings.extend(
             request
                 .received_names
@@ -204,6 +202,7 @@ pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<
     // Without a clock, every broadcast is assumed to have finished.
     check_live_documents(documents, definitions, &Definitions::empty(), Timestamp::MAX).map_err(faults)?;
     check_dates(documents, definitions).map_err(faults)?;
+    check_refusals(documents, definitions, &Definitions::empty(), history).map_err(faults)?;
     check_links(documents, documents, definitions, &|template| templates.prints_link(template), true)
         .map_err(faults)?;
     Ok(mistake_warnings(documents, documents, &compiled))

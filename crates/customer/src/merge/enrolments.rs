@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{OnDuplicateKey, ReentryPolicy};
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::identity::merged_from;
 use baton_model::ids::EnrolmentId;
@@ -117,6 +118,10 @@ fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
 /// Of two enrolments or digest items with the same journey and key, the one that has sent more stays, or else the one
 /// whose event would have replaced the other, or else the primary's.
 fn find_loser(turn: &Turn<'_>, theirs: &Enrolment, their_origin: &ItemOrigin) -> Option<RedundantKey> {
+    let is_for_one_event = turn.journey_of(theirs).is_some_and(|journey| turn.runs_for_each_event(&journey));
+    if is_for_one_event && their_origin.key.is_none() && turn.supports(DataFormat::NO_IGNORED_EVENTS) {
+        return None;
+    }
     let with_key = |ours: &Enrolment| {
         let origin = digest_items::origins(turn, ours).into_iter().find(|origin| origin.key == their_origin.key)?;
         Some((ours.id, origin))
@@ -124,7 +129,7 @@ fn find_loser(turn: &Turn<'_>, theirs: &Enrolment, their_origin: &ItemOrigin) ->
     let mut in_journey = turn.state.enrolments.live.values().filter(|ours| ours.journey == theirs.journey);
     let (ours, our_origin) = in_journey.find_map(with_key)?;
     let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
-    let replaces = turn.journey_of(theirs).is_some_and(|it| it.reentry.on_duplicate_key != OnDuplicateKey::Ignore);
+    let replaces = turn.journey_of(theirs).is_some_and(|it| turn.on_duplicate_key(&it) != OnDuplicateKey::Ignore);
     let is_newer = replaces && our_origin.time.at < their_origin.time.at;
     let enrolment = if (sent(theirs.id), is_newer) > (sent(ours), false) { ours } else { theirs.id };
     Some(RedundantKey { enrolment, key: our_origin.key, reason: Reason::new(ReasonCode::AlreadyLive, "") })

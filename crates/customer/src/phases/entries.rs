@@ -75,7 +75,7 @@ pub(crate) fn react_late(turn: &mut Turn<'_>, event: &Arc<StoredEvent>, is_trust
 }
 
 fn replaces_live(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> bool {
-    if journey.reentry.on_duplicate_key == OnDuplicateKey::Ignore {
+    if turn.on_duplicate_key(journey) == OnDuplicateKey::Ignore {
         return false;
     }
     let key = patterns::key_of(turn, journey, event);
@@ -166,7 +166,7 @@ fn end_replaced(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) {
         return;
     }
     let key = patterns::key_of(turn, journey, event);
-    if journey.reentry.on_duplicate_key == OnDuplicateKey::Restart {
+    if turn.on_duplicate_key(journey) == OnDuplicateKey::Restart {
         digest_items::withdraw(turn, journey, key.as_ref());
         if let Some(live) = refusal::find_live(turn, journey, key.as_ref()) {
             exit(turn, live, EnrolmentExit::from_code(ReasonCode::Restarted, ""));
@@ -206,7 +206,7 @@ fn enter(
             && theirs.is_guest() == provenance.is_guest()
             && (!theirs.is_guest() || theirs.traits == provenance.traits)
     };
-    if journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore && !provenance.is_guest() {
+    if turn.on_duplicate_key(journey) != OnDuplicateKey::Ignore && !provenance.is_guest() {
         digest_items::withdraw(turn, journey, admitted.key.as_ref());
     }
     let live = admitted.live.and_then(|_| turn.state.enrolments.live.values().find(is_same_person)).map(|live| live.id);
@@ -218,7 +218,7 @@ fn enter(
         return None;
     }
     if let Some(live) =
-        live.filter(|_| provenance.traits.is_empty() && journey.reentry.on_duplicate_key == OnDuplicateKey::Update)
+        live.filter(|_| provenance.traits.is_empty() && turn.on_duplicate_key(journey) == OnDuplicateKey::Update)
     {
         provenance.traits = turn.provenance(live).traits;
     }

@@ -60,7 +60,7 @@ pub(super) fn check_entry(
     key: Option<&CorrelationKey>,
     live: Option<EnrolmentId>,
 ) -> Result<(), Reason> {
-    let replaces = journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore;
+    let replaces = turn.on_duplicate_key(journey) != OnDuplicateKey::Ignore;
     let can_be_overtaken = replaces || journey.exit_events().next().is_some();
     if !can_be_overtaken || !is_ordered(turn, event) {
         return Ok(());
@@ -91,7 +91,7 @@ pub(super) fn with_exit_on(turn: &Turn<'_>, id: EnrolmentId, event: &StoredEvent
 pub(super) fn enter_ignored_trigger(turn: &mut Turn<'_>, ended: &Enrolment, exit: &StoredEvent) {
     let Some(journey) = turn.current.journeys.get(&ended.journey).cloned() else { return };
     let ignores_duplicates =
-        journey.reentry.on_duplicate_key == OnDuplicateKey::Ignore && !journey.runs_for_each_event();
+        turn.on_duplicate_key(&journey) == OnDuplicateKey::Ignore && !turn.runs_for_each_event(&journey);
     // A stored event has lost its sensitive values.
     if !ignores_duplicates || !journey.sensitive.is_empty() {
         return;

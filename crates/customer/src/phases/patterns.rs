@@ -40,8 +40,12 @@ pub(super) fn matches_in(
     pattern.filter.as_ref().is_none_or(|filter| turn.evaluate(filter, view).value)
 }
 
-/// Evaluates the journey's `entry.key` for an event. Returns `None` unless it is a string or a number.
+/// Evaluates the journey's `entry.key` for an event. Returns `None` unless it is a string or a number. Without
+/// `entry.key`, the message id tells the items of a digest apart.
 pub(crate) fn key_of(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Option<CorrelationKey> {
+    if turn.runs_for_each_event(journey) && journey.has_digest() {
+        return CorrelationKey::new(event.message_id.as_str()).ok();
+    }
     let expression = journey.entry.key.as_ref()?;
     let view = EvaluationView { journey: Some(journey), event: Some(event), ..EvaluationView::default() };
     as_key(turn.value(expression, view)?)

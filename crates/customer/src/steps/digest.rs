@@ -146,7 +146,7 @@ fn add_item(
 ) {
     let Some(before) = turn.enrolment(collector).and_then(|it| Digest::from_context(it.context())) else { return };
     let journey = turn.enrolment(collector).and_then(|it| turn.journey_of(it));
-    let has_removals = journey.is_some_and(|journey| removes_items(&journey));
+    let has_removals = journey.is_some_and(|journey| removes_items(turn, &journey));
     for (origin, item) in [(origin, item), (origin, None), (None, None)] {
         let mut digest = before.clone();
         digest.add(origin, item, step);
@@ -160,7 +160,7 @@ fn add_item(
 }
 
 /// Whether an exit, a wait or a newer event can remove an item. Only then do items that no message shows take up room.
-fn removes_items(journey: &Journey) -> bool {
+fn removes_items(turn: &Turn<'_>, journey: &Journey) -> bool {
     let has_wait = journey.steps.iter().any(|step| matches!(step.kind, StepKind::WaitFor(_)));
-    has_wait || !journey.exits.is_empty() || journey.reentry.on_duplicate_key != OnDuplicateKey::Ignore
+    has_wait || !journey.exits.is_empty() || turn.on_duplicate_key(journey) != OnDuplicateKey::Ignore
 }

@@ -258,7 +258,8 @@ pub struct ReentryDocument {
     #[schemars(range(min = 1))]
     pub max_concurrent: Option<u32>,
     /// What happens when the trigger fires while the customer has an active enrolment with the same correlation key, or
-    /// has any active enrolment in a journey without a key.
+    /// has any active enrolment in a journey without a key. If you leave it out, a journey that waits for a date in its
+    /// event restarts.
     #[serde(default)]
     pub on_duplicate_key: OnDuplicateKey,
 }

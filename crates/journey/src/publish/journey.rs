@@ -83,6 +83,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         digest: DocumentDigest::default(),
         designs: ExperimentDesigns::default(),
         written_steps: body.steps.iter().map(|step| step.id.clone()).collect(),
+        steps_without_next: body.steps.iter().filter(|step| step.next.is_none()).map(|step| step.id.clone()).collect(),
         steps,
     })
 }
@@ -248,7 +249,11 @@ fn reentry(body: &JourneyDocument, entry: &JourneyEntry, cx: &CompileContext<'_>
         policy: if entry.broadcast().is_some() { ReentryPolicy::Never } else { reentry.policy },
         min_interval: reentry.min_interval,
         max_concurrent: reentry.max_concurrent,
-        on_duplicate_key: reentry.on_duplicate_key,
+        on_duplicate_key: cx
+            .reporter
+            .tree
+            .find(&DocumentPath::root().join("reentry.on_duplicate_key"))
+            .map(|_| reentry.on_duplicate_key),
         is_default: cx.reporter.tree.get("reentry").is_none(),
     }
 }

@@ -31,17 +31,6 @@ pub fn check_format(documents: &[Document], set: &Definitions, format: DataForma
     errors.finish(())
 }
 
-/// Windows over messages that are longer than `history`. They are warnings, because published documents may have them.
-pub fn long_message_windows(document: &Document, set: &Definitions, history: CalendarSpan) -> Vec<DocumentError> {
-    let references = set.references.for_document(&document.name()).iter();
-    references
-        .filter_map(|(location, referent)| {
-            let ReferenceTarget::MessageWindow(within) = referent else { return None };
-            Some(location.diagnostic(document, DiagnosticCode::WindowTooLong, excess(*within, history)?))
-        })
-        .collect()
-}
-
 /// Refuses rules that look back further than events are kept, because they would silently miss some.
 pub(super) fn check_history(
     documents: &[Document],
@@ -71,7 +60,8 @@ pub(super) fn check_history(
     }
 }
 
-fn excess(within: CalendarSpan, history: CalendarSpan) -> Option<String> {
+/// Returns the error for a window that is longer than the retention period.
+pub(super) fn excess(within: CalendarSpan, history: CalendarSpan) -> Option<String> {
     (within.nominal_seconds() > history.nominal_seconds()).then(|| {
         format!(
             "the window `{}` exceeds the event retention period: expected at most `{}`",

@@ -4,6 +4,7 @@ mod edges;
 mod examples;
 mod mistakes;
 mod mutations;
+mod refusals;
 mod set;
 mod syncs;
 mod warnings;

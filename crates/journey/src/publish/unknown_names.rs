@@ -1,4 +1,4 @@
-//! Warnings about names that may be misspelt: documents in expressions, and events, properties and traits.
+//! Warnings about names that may be misspelt: those of events, properties and traits.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,9 @@ use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::event_names::EventNames;
 use baton_model::identity::CUSTOMER_MERGED;
 
-use super::unknown_ids::missing_document_message;
 use crate::definitions::Definitions;
 use crate::document::Document;
-use crate::error::{DocumentError, DocumentReporter};
+use crate::error::DocumentError;
 use crate::journey::JOURNEY_STARTED;
 use crate::references::{DocumentLocation, ReferenceTarget};
 use crate::step::StepKind;
@@ -55,19 +54,6 @@ pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNa
     }
     warnings.sort();
     warnings
-}
-
-/// Reports the documents that expressions name, and that do not exist. Anywhere else, that is an error.
-pub(super) fn missing_documents(document: &Document, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
-    for (location, (kind, id)) in set.references.referenced_documents(&document.name()) {
-        if !set.contains(kind, &id) {
-            reporter.add_coded(
-                DiagnosticCode::UnknownDocument,
-                &location.path,
-                missing_document_message(kind, &id, set.ids(kind)),
-            );
-        }
-    }
 }
 
 /// Returns the event names in the innermost map that encloses `site` and names any event.

@@ -1,8 +1,5 @@
 //! Warnings about documents that are valid, but probably do not do what their author meant.
-//!
-//! These cannot be errors, because documents that are already published must keep compiling.
-
-use std::collections::BTreeSet;
+//! What would lose a message, or send a wrong one, is [refused](super::refusals) instead.
 
 use baton_governance::Policy;
 use baton_model::diagnostic::DiagnosticCode;
@@ -10,16 +7,14 @@ use baton_model::money::Money;
 use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
 
-use super::{lost_messages, unknown_names, unmeasurable};
+use super::unmeasurable;
 use crate::definitions::Definitions;
-use crate::document::step::StepDocument;
 use crate::document::{Document, DocumentBody};
 use crate::error::{DocumentError, DocumentErrors, DocumentReporter};
 use crate::experiment::VerdictObstacle;
 use crate::journey::Journey;
-use crate::publish::graph::{reachable_steps, successors};
 use crate::publish::reporter;
-use crate::step::{JourneyStep, StepKind, StepTarget};
+use crate::step::StepKind;
 use crate::text::look_alikes;
 use crate::text::node::{YamlNode, YamlValue};
 use crate::text::path::DocumentPath;
@@ -38,16 +33,11 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
             let message = format!("the id of this {} is `{}`, exactly as written", document.kind, document.id);
             reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("id"), message);
         }
-        unknown_names::missing_documents(document, next, &mut reporter);
         unmeasurable::check(document, next, &mut reporter);
         match &document.body {
             DocumentBody::Journey(body) => {
                 ignored_fields(&document.tree, &mut reporter);
                 if let Some(journey) = next.journeys.get(&body.id) {
-                    lost_messages::ignored_events(journey, &mut reporter);
-                    lost_messages::ambiguous_send(journey, next, &mut reporter);
-
-                    merging_variants(&journey.steps, &body.steps, &mut reporter);
                     experiments_without_verdict(journey, &mut reporter);
                     learning_without_value(journey, next, &mut reporter);
                     existing_without_fit(journey, next, &mut reporter);
@@ -77,7 +67,7 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
             DocumentBody::Policy(_) => {
                 empty_scopes(&document.tree, &mut reporter);
                 look_ahead_without_priorities(&document.id, next, &mut reporter);
-                lost_messages::quiet_inbox(&document.tree, next, &mut reporter);
+                quiet_inbox(&document.tree, next, &mut reporter);
             }
             _ => (),
         }
@@ -186,47 +176,6 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut DocumentReporte
     }
 }
 
-/// Reports a variant of an A/B test that sends a message and then runs into the messages of another variant, only
-/// because a step has no `next`.
-fn merging_variants(steps: &[JourneyStep], documents: &[StepDocument], reporter: &mut DocumentReporter<'_>) {
-    let edges: Vec<_> = steps.iter().map(successors).collect();
-    let sends = |branch: &BTreeSet<usize>| branch.iter().any(|at| matches!(steps[*at].kind, StepKind::Message(_)));
-    let falls_through = |at: usize| {
-        documents.get(at).is_some_and(|document| document.next.is_none())
-            && !matches!(steps[at].kind, StepKind::Branch(_) | StepKind::Split(_) | StepKind::Goto(_))
-            && edges[at].contains(&(at + 1))
-    };
-    for (index, step) in steps.iter().enumerate() {
-        let StepKind::Split(split) = &step.kind else { continue };
-        let starts = split.variants.iter().filter_map(|variant| match variant.then {
-            StepTarget::Step(start) => Some((&variant.id, usize::from(start.0))),
-            StepTarget::End => None,
-        });
-        let starts: Vec<_> = starts.collect();
-        let borders: Vec<_> = starts.iter().map(|(_, start)| *start).chain([index]).collect();
-        for &(variant, start) in &starts {
-            let branch = reachable_steps(&edges, start, &borders);
-            for &(other, first) in starts.iter().filter(|(_, first)| *first != start) {
-                let last = first.checked_sub(1).filter(|last| branch.contains(last) && falls_through(*last));
-                if let Some(last) = last.filter(|_| sends(&branch) && sends(&reachable_steps(&edges, first, &[index])))
-                {
-                    let id = &steps[first].id;
-                    let message = format!(
-                        "variant `{variant}` continues at `{id}`, the first step of variant `{other}`, so its \
-                         customers get the messages of both: add `next` to skip that branch, or `next: {id}` if this \
-                         is intended"
-                    );
-                    reporter.add_coded(
-                        DiagnosticCode::LikelyMistake,
-                        &DocumentPath::root().field("steps").item(last),
-                        message,
-                    );
-                }
-            }
-        }
-    }
-}
-
 /// Reports the unknown fields in the [`LENIENT_SETTINGS`] of a journey.
 fn ignored_fields(journey: &YamlNode, reporter: &mut DocumentReporter<'_>) {
     for (index, step) in journey.get("steps").map_or_default(YamlNode::items).iter().enumerate() {
@@ -274,5 +223,24 @@ fn look_ahead_without_priorities(id: &str, set: &Definitions, reporter: &mut Doc
         let message = "`look_ahead` has no effect while all journeys have the same priority: give the important ones a \
                        higher `priority`";
         reporter.add_coded(DiagnosticCode::Ignored, &DocumentPath::root().field("checks"), message);
+    }
+}
+
+/// Reports quiet hours that apply to an inbox only because they name no channels.
+fn quiet_inbox(policy: &YamlNode, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
+    let Some(inbox) = set.taxonomy.channels.values().find(|channel| channel.kind == ChannelKind::Inbox) else { return };
+    for (index, check) in policy.get("checks").map_or_default(YamlNode::items).iter().enumerate() {
+        if check.get("quiet_hours").is_some_and(|hours| hours.get("channels").is_none()) {
+            let message = format!(
+                "quiet hours also keep the inbox `{}` empty, although it disturbs nobody: list the `channels` that \
+                 they apply to",
+                inbox.id
+            );
+            reporter.add_coded(
+                DiagnosticCode::LikelyMistake,
+                &DocumentPath::root().field("checks").item(index),
+                message,
+            );
+        }
     }
 }

@@ -131,6 +131,7 @@ impl ClusterService {
                 self.conversations.warnings(),
                 self.embeddings.warnings(),
                 self.definitions.newest().current().rebuild_warnings(),
+                self.definitions.stored_refusals(),
             ]
             .concat(),
             failing_jobs: self

@@ -33,7 +33,7 @@ pub(super) fn refusals(turn: &Turn<'_>, records: &[DecisionRecord], started: Opt
             let journey = turn.current.journeys.get(id)?;
             let field = match reason.code {
                 _ if started == Some(id) => &format!("properties.{JOURNEY_PROPERTY}"),
-                _ if is_intended(journey, reason.code) => return None,
+                _ if is_intended(turn, journey, reason.code) => return None,
                 ReasonCode::TooOld => "timestamp",
                 ReasonCode::MissingKey | ReasonCode::CustomerTooLarge => "properties",
                 _ => "name",
@@ -132,7 +132,7 @@ fn awaited_events<'j>(journey: &'j Journey, enrolment: &Enrolment) -> impl Itera
 }
 
 /// Whether the journey's author has asked for such a refusal.
-fn is_intended(journey: &Journey, code: ReasonCode) -> bool {
+fn is_intended(turn: &Turn<'_>, journey: &Journey, code: ReasonCode) -> bool {
     match code {
         ReasonCode::MissingKey
         | ReasonCode::TooOld
@@ -142,7 +142,7 @@ fn is_intended(journey: &Journey, code: ReasonCode) -> bool {
         | ReasonCode::CustomerTooLarge
         | ReasonCode::StepBudget => false,
         ReasonCode::EntryWhere | ReasonCode::NotValid | ReasonCode::Holdout => true,
-        ReasonCode::AlreadyLive if journey.reentry.on_duplicate_key == OnDuplicateKey::Update => true,
+        ReasonCode::AlreadyLive if turn.on_duplicate_key(journey) == OnDuplicateKey::Update => true,
         ReasonCode::AlreadyLive if journey.category == Category::Service => !journey.is_plain_notice(),
         _ => journey.category != Category::Transactional,
     }

@@ -26,6 +26,7 @@ kind: Journey
 id: orders
 category: transactional
 entry: {event: Ordered}
+reentry: {on_duplicate_key: ignore}
 steps:
   - {id: wait, delay: {for: 1d}}
   - {id: thanks, message: {channel: app, template: note, vars: {name: customer.traits.name, total: context.total}}}

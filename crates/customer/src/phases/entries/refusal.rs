@@ -112,7 +112,7 @@ pub(super) fn admit(
 /// changes data is live only while a pause or a queue keeps it from beginning. One with messages has already decided
 /// them, so an update would come too late.
 fn on_duplicate_key(turn: &Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> OnDuplicateKey {
-    let stated = journey.reentry.on_duplicate_key;
+    let stated = turn.on_duplicate_key(journey);
     let Some(live) = live.and_then(|id| turn.enrolment(id)) else { return stated };
     if journey.has_wait() {
         return stated;
@@ -190,7 +190,7 @@ pub(crate) fn capacity_refusal(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Op
 }
 
 pub(super) fn find_live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
-    if journey.runs_for_each_event() {
+    if turn.runs_for_each_event(journey) {
         return None;
     }
     let mut live = turn.state.enrolments.live.values();

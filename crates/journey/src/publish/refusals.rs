@@ -1,0 +1,174 @@
+//! Finds the documents that compile, but would lose a message or send a wrong one.
+//!
+//! A publish refuses only those that it changes, so that stored ones still load and block no other correction. Health
+//! lists the stored ones.
+
+use std::collections::BTreeSet;
+
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::format::DataFormat;
+use baton_model::span::CalendarSpan;
+use baton_rules::ReferenceTarget;
+use jiff::Timestamp;
+
+use super::graph::{reachable_steps, successors};
+use super::requirements::excess;
+use super::unknown_ids::missing_document_message;
+use crate::definitions::Definitions;
+use crate::document::{Document, DocumentKind};
+use crate::error::{DocumentError, DocumentErrors};
+use crate::journey::Journey;
+use crate::references::{DocumentKey, DocumentLocation};
+use crate::step::{JourneyStep, StepKind, StepTarget};
+use crate::text::path::DocumentPath;
+
+/// The most stored documents that health lists.
+const LISTED_MAX: usize = 20;
+
+/// Why a document is refused.
+struct Refusal {
+    location: DocumentLocation,
+    code: DiagnosticCode,
+    message: String,
+}
+
+impl Refusal {
+    fn at(path: DocumentPath, message: impl Into<String>) -> Self {
+        let location = DocumentLocation { path, in_text: None };
+        Self { location, code: DiagnosticCode::InvalidValue, message: message.into() }
+    }
+}
+
+/// Checks `documents` of the set `next`, which replaces `before`. `history` is the retention period of messages.
+pub fn check_refusals(
+    documents: &[Document],
+    next: &Definitions,
+    before: &Definitions,
+    history: CalendarSpan,
+) -> Result<(), Vec<DocumentError>> {
+    let mut errors = DocumentErrors::default();
+    for document in documents {
+        let name = document.name();
+        let versions = journey_of(&name, before).zip(journey_of(&name, next));
+        let of_change = versions.and_then(|(old, new)| redirect_from_digest(old, new));
+        for Refusal { location, code, message } in refusals(&name, next, history).into_iter().chain(of_change) {
+            errors.push(location.diagnostic(document, code, message));
+        }
+    }
+    errors.finish(())
+}
+
+/// Describes the published documents that [`check_refusals`] would refuse, except for journeys that have ended.
+pub fn stored_refusals(set: &Definitions, history: CalendarSpan, now: Timestamp) -> Vec<String> {
+    let describe = |name @ (kind, id): &DocumentKey| {
+        let Refusal { location, message, .. } = refusals(name, set, history).into_iter().next()?;
+        let has_ended = journey_of(name, set).is_some_and(|journey| set.has_ended(journey, now));
+        (!has_ended).then(|| format!("{kind}/{id} could not be published today: {}: {message}", location.path))
+    };
+    set.documents.iter().filter_map(describe).take(LISTED_MAX).collect()
+}
+
+fn journey_of<'s>((kind, id): &DocumentKey, set: &'s Definitions) -> Option<&'s Journey> {
+    set.journeys.get(id.as_str()).filter(|_| *kind == DocumentKind::Journey).map(|journey| &**journey)
+}
+
+fn refusals(name: &DocumentKey, set: &Definitions, history: CalendarSpan) -> Vec<Refusal> {
+    let of_reference = |(location, referent): &(DocumentLocation, ReferenceTarget)| {
+        let (code, message) = match referent {
+            // Outside an expression, the compiler has refused it.
+            ReferenceTarget::Document(kind, id) if !set.contains(*kind, id) => {
+                (DiagnosticCode::UnknownDocument, missing_document_message(*kind, id, set.ids(*kind)))
+            }
+            ReferenceTarget::MessageWindow(within) => (DiagnosticCode::WindowTooLong, excess(*within, history)?),
+            _ => return None,
+        };
+        Some(Refusal { location: location.clone(), code, message })
+    };
+    let mut all: Vec<_> = set.references.for_document(name).iter().filter_map(of_reference).collect();
+    if let Some(journey) = journey_of(name, set) {
+        all.extend(missing_key(journey));
+        all.extend(ambiguous_send(journey, set));
+        all.extend(merging_variants(journey));
+    }
+    all
+}
+
+/// Refuses an entry without a key where no default can tell what a second event means.
+fn missing_key(journey: &Journey) -> Option<Refusal> {
+    let runs_for_each_event = journey.runs_for_each_event(DataFormat::NEWEST);
+    let message = if journey.has_digest() && journey.entry.is_keyless_event() && !runs_for_each_event {
+        "the digest would get only one item, because `reentry` allows one enrolment without a key: remove `reentry`, \
+         or add the item's id, as in `key: event.properties.id`"
+    } else if runs_for_each_event && journey.has_movable_date() {
+        "a second event may move the date, or may be about something else: add a `key` such as \
+         `event.properties.id`, or `reentry: {on_duplicate_key: restart}` if a customer has only one such date"
+    } else {
+        return None;
+    };
+    Some(Refusal::at(DocumentPath::root().field("entry"), message))
+}
+
+/// Refuses a second journey for the same template of `MessageService/Send`.
+fn ambiguous_send(journey: &Journey, set: &Definitions) -> Option<Refusal> {
+    let template = journey.direct_template()?;
+    let other = set.journeys.values().find(|it| it.id != journey.id && it.direct_template() == Some(template))?;
+    let message = format!(
+        "a `Send` call for `{template}` cannot choose between this journey and `{}`: delete one of the two, or give \
+         each its own template",
+        other.id
+    );
+    Some(Refusal::at(DocumentPath::root().field("entry"), message))
+}
+
+/// Refuses a variant of an A/B test that sends a message and then runs into the messages of another variant, only
+/// because a step has no `next`.
+fn merging_variants(journey: &Journey) -> Vec<Refusal> {
+    let steps = &journey.steps;
+    let sends = |branch: &BTreeSet<usize>| branch.iter().any(|at| matches!(steps[*at].kind, StepKind::Message(_)));
+    let mut refusals = Vec::new();
+    for (index, step) in steps.iter().enumerate() {
+        let StepKind::Split(split) = &step.kind else { continue };
+        let edges: Vec<_> = steps.iter().map(successors).collect();
+        let falls_through = |at: usize| {
+            journey.steps_without_next.contains(&steps[at].id)
+                && !matches!(steps[at].kind, StepKind::Branch(_) | StepKind::Split(_) | StepKind::Goto(_))
+                && edges[at].contains(&(at + 1))
+        };
+        let starts = split.variants.iter().filter_map(|variant| match variant.then {
+            StepTarget::Step(start) => Some((&variant.id, usize::from(start.0))),
+            StepTarget::End => None,
+        });
+        let starts: Vec<_> = starts.collect();
+        let borders: Vec<_> = starts.iter().map(|(_, start)| *start).chain([index]).collect();
+        for &(variant, start) in &starts {
+            let branch = reachable_steps(&edges, start, &borders);
+            for &(other, first) in starts.iter().filter(|(_, first)| *first != start) {
+                let last = first.checked_sub(1).filter(|last| branch.contains(last) && falls_through(*last));
+                if let Some(last) = last.filter(|_| sends(&branch) && sends(&reachable_steps(&edges, first, &[index])))
+                {
+                    let id = &steps[first].id;
+                    let message = format!(
+                        "variant `{variant}` continues at `{id}`, the first step of variant `{other}`, so its \
+                         customers get the messages of both: add `next` to skip that branch, or `next: {id}` if this \
+                         is intended"
+                    );
+                    refusals.push(Refusal::at(DocumentPath::root().field("steps").item(last), message));
+                }
+            }
+        }
+    }
+    refusals
+}
+
+/// Refuses to move enrolments from a digest to another type of step, because each of them stands for all of its items.
+fn redirect_from_digest(old: &Journey, new: &Journey) -> Option<Refusal> {
+    let is_digest = |(_, step): (_, &JourneyStep)| matches!(step.kind, StepKind::Digest(_));
+    let mut redirects = new.running.redirects.iter();
+    let (from, to) =
+        redirects.find(|(from, to)| old.find(from).is_some_and(is_digest) && !new.find(to).is_some_and(is_digest))?;
+    let message = format!(
+        "a customer who waits at the digest `{from}` would reach `{to}` only once, for all their items: redirect to \
+         another digest, or use `policy: pin` so that open digests finish as before"
+    );
+    Some(Refusal::at(DocumentPath::root().field("running").field("redirects"), message))
+}
