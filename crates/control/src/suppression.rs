@@ -25,7 +25,7 @@ mod screening;
 mod stating_customer;
 pub(crate) mod writing;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -172,7 +172,9 @@ impl ListHasher {
         destination: &DestinationAddress,
     ) -> Result<Vec<SuppressionRecord>, ReadRowError> {
         let keys = self.keys(records, destination)?;
-        keys.into_iter().filter_map(|key| links::completed_record(records, key, |_| false).transpose()).collect()
+        keys.into_iter()
+            .filter_map(|key| links::completed_record(records, key, &mut BTreeSet::new()).transpose())
+            .collect()
     }
 
     /// Reads the records of a recipient's id, and of their current and former addresses.
@@ -183,12 +185,13 @@ impl ListHasher {
     ) -> Result<RecipientSuppressions, ReadRowError> {
         let RecipientKeys { of_id, own, former } = self.recipient_keys(records, addresses)?;
         let mut listed = RecipientSuppressions { of_id, lacks_authors: addresses.lacks_authors, ..Default::default() };
+        // The person's own former addresses apply as such, so that their own opt-in reverses the entries.
+        let read = |key| links::completed_record(records, key, &mut former.keys().copied().collect());
         for key in own {
-            // The person's own former addresses apply as such, so that their own opt-in reverses the entries.
-            listed.own.extend(links::completed_record(records, key, |linked| former.contains_key(&linked))?);
+            listed.own.extend(read(key)?);
         }
-        for (key, until) in former {
-            listed.former.extend(rows::record(records, key)?.map(|record| record.as_of(until)));
+        for (key, until) in &former {
+            listed.former.extend(read(*key)?.map(|record| record.as_of(*until)));
         }
         Ok(listed)
     }
@@ -196,10 +199,12 @@ impl ListHasher {
     /// Returns the [tags](ListKey::tag) (shortened keys) of the addresses that [`Self::listed`] reads.
     pub fn tags(&self, records: &dyn Records, addresses: &RecipientAddresses) -> Result<Vec<u32>, ReadRowError> {
         let RecipientKeys { own: mut keys, former, .. } = self.recipient_keys(records, addresses)?;
-        for key in keys.clone() {
-            keys.extend(rows::record(records, key)?.iter().flat_map(|it| &it.links).map(|link| ListKey(link.key)));
-        }
         keys.extend(former.into_keys());
+        let mut linked = BTreeSet::new();
+        for key in &keys {
+            links::completed_record(records, *key, &mut linked)?;
+        }
+        keys.extend(linked);
         for destination in addresses.own.iter().chain(addresses.former.iter().map(|(destination, _)| destination)) {
             keys.extend(
                 destination.national_digits.iter().map(|digits| self.national(destination.address.kind, digits)),

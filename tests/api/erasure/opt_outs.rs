@@ -136,6 +136,9 @@ async fn an_entry_follows_an_erased_person_until_it_is_lifted_or_reversed() {
         ("at x; add x@; at y; return; at y; lift x@", ""),
         ("at x; add x@; at y; to news; return; at y; to news", "offers"),
         ("at x; add x@; at y; return; as new; at y; to news", ALL),
+        ("at x; add x@; at y; return; as new; at y; at z", ALL),
+        ("at x; add x@; at y; return; as new; at y; return; at z", ALL),
+        ("at x; add x@; at y; return; as new; at y; at z; return; as third; at z", ALL),
         ("at x; add x@; at y; return; as new; at y; lift x@", ""),
         ("at x; add x@; at y; return; as new; at y; lift y@", ""),
     ];

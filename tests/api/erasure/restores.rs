@@ -99,6 +99,24 @@ async fn a_file_supplies_the_erasures_that_no_backup_has_unless_it_is_from_an_un
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_supplies_a_complaint_that_came_after_the_erasure_and_the_backup() {
+    let old = CustomerFixture::start().await;
+    old.ingest([with_default_email("finn"), did("finn", "Asked")]).await;
+    let offer = old.deliveries().remove(0);
+    old.erase("finn").await;
+    let backup = back_up(&old).await;
+    old.run(&format!("message report finn {} complained", text(&offer["send_id"]))).await;
+    let file = old.file("erasures.jsonl");
+    old.run(&format!("erasure export {file}")).await;
+
+    let new = CustomerFixture::empty(2, FRIDAY).await;
+    restore(&new, &format!("{backup} --erasures {file}")).await;
+    new.run("customer allow finn").await;
+    assert_eq!(new.first_outcome("finn", "new@example.org", "Asked").await, "failed suppression_list");
+    assert_eq!(new.first_outcome("other", "finn@example.org", "Asked").await, "failed suppression_list");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_customer_who_has_returned_loses_only_what_is_older_than_the_erasure() {
     let (old, monday) = with_mondays_backup(&["finn"]).await;
     old.ingest([subscription("finn", "offers", "unsubscribed")]).await;

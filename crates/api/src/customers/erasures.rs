@@ -13,7 +13,6 @@ use baton_rpc::request::{RequestError, check_workspace};
 use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::scrubs::ScrubSchedule;
-use baton_storage::records::suppression_list::{ListKey, own_record};
 use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -139,12 +138,12 @@ impl ErasureView {
     pub(super) fn to_pb(&self, records: &dyn Records, tombstone: &Tombstone) -> Result<pb::Erasure, ReadRowError> {
         let allowed = tombstone.allowed.as_ref();
         let read = |list: &dyn Records| {
-            let links = own_record(list, ListKey(tombstone.id.hash))?.map_or_default(|record| record.links);
-            Ok::<_, ReadRowError>((baton_jobs::syncs::outstanding_removals(list, tombstone)?, links))
+            let exported = ListHasher::with_links(list, tombstone.clone())?;
+            Ok::<_, ReadRowError>((baton_jobs::syncs::outstanding_removals(list, tombstone)?, exported))
         };
-        let (outstanding_removals, links) = match &self.list {
+        let (outstanding_removals, (exported, links)) = match &self.list {
             Some(list) => list.read_blocking(read)??,
-            None => Default::default(),
+            None => (Vec::new(), (tombstone.clone(), Vec::new())),
         };
         let removed_at = receipts::removed_at(records, tombstone)?.filter(|_| outstanding_removals.is_empty());
         Ok(pb::Erasure {
@@ -156,7 +155,7 @@ impl ErasureView {
             allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
             allowed_by: string_or_empty(allowed.map(|(_, by)| by)),
             secret_id: self.hasher.secret_id(),
-            record: format!("{:x}", erasures::encode_exported(tombstone, &links)),
+            record: format!("{:x}", erasures::encode_exported(&exported, &links)),
             outstanding_removals,
             removal_time: removed_at.map(instant::to_pb),
             removal_deadline_time: removed_at

@@ -1,10 +1,12 @@
 //! Reads and writes the [links](AddressLink) by which the entries of an erased person's addresses follow their ids and
 //! their last addresses.
 
-use baton_model::erasure::ErasureId;
+use std::collections::BTreeSet;
+
+use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, Tombstone};
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::Profile;
-use baton_model::suppression::{AddressLink, SuppressionRecord};
+use baton_model::suppression::{AddressLink, SuppressionEntry, SuppressionRecord};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
 use baton_model::time::{CLOCK_SKEW_MAX, saturating_add, to_millis};
@@ -13,19 +15,48 @@ use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 use jiff::Timestamp;
 
-use super::{RecipientKeys, SuppressionError, SuppressionList};
+use super::{ListHasher, RecipientKeys, SuppressionError, SuppressionList};
 
-/// Reads the record of an address, with the opt-outs of the addresses that it links to, except those to `skip`.
+/// The most records that complete one. Each further level takes another erasure.
+const LINKED_MAX: usize = 512;
+
+/// Reads the record of an address, with the opt-outs of the addresses that it links to, directly or not. It leaves out
+/// those in `seen`.
 pub(super) fn completed_record(
     records: &dyn Records,
     key: ListKey,
-    skip: impl Fn(ListKey) -> bool,
+    seen: &mut BTreeSet<ListKey>,
 ) -> Result<Option<SuppressionRecord>, ReadRowError> {
     let Some(mut record) = rows::record(records, key)? else { return Ok(None) };
-    for link in record.links.clone().into_iter().filter(|link| !skip(ListKey(link.key))) {
-        record.inherit(link, rows::record(records, ListKey(link.key))?.unwrap_or_default());
+    for link in record.links.clone() {
+        if seen.len() < LINKED_MAX && seen.insert(ListKey(link.key)) {
+            record.inherit(link, completed_record(records, ListKey(link.key), seen)?.unwrap_or_default());
+        }
     }
     Ok(Some(record))
+}
+
+impl ListHasher {
+    /// Returns the links of an erased id, and its tombstone with the present entries of the linked addresses. A restore
+    /// passes both to [`SuppressionList::restore_links`].
+    pub fn with_links(
+        records: &dyn Records,
+        mut tombstone: Tombstone,
+    ) -> Result<(Tombstone, Vec<AddressLink>), ReadRowError> {
+        let links = rows::own_record(records, ListKey(tombstone.id.hash))?.map_or_default(|record| record.links);
+        for &AddressLink { key, until, .. } in &links {
+            let record = rows::record(records, ListKey(key))?.unwrap_or_default().as_of(until);
+            let known = tombstone.addresses.extract_if(.., |address| address.key == key).next();
+            let mut address =
+                known.unwrap_or(HashedAddress { key, national: None, is_current: false, opt_outs: Vec::new() });
+            for SuppressionEntry { cause, scope, at, .. } in record.personal_entries().cloned() {
+                let opt_out = RetainedOptOut { cause, scope, at };
+                address.opt_outs.extend((!address.opt_outs.contains(&opt_out)).then_some(opt_out));
+            }
+            tombstone.addresses.push(address);
+        }
+        Ok((tombstone, links))
+    }
 }
 
 impl SuppressionList {
@@ -51,7 +82,7 @@ impl SuppressionList {
                 let earlier = of_id.map_or_default(|record| record.links);
                 let mut links = Vec::new();
                 for (key, until) in own.iter().map(|key| (*key, Timestamp::MAX)).chain(former) {
-                    let Some(record) = rows::record(records, key)? else { continue };
+                    let Some(record) = completed_record(records, key, &mut BTreeSet::new())? else { continue };
                     let newest = record.statements.iter().map(|statement| statement.at).max();
                     // An earlier link must also cover what the person has reversed since their return.
                     let is_needed = earlier.iter().any(|link| link.key == key.0)
@@ -92,8 +123,22 @@ impl SuppressionList {
         self.add_links([(self.hasher()?.erasure_id(to), record.map_or_default(|record| record.links))]).await
     }
 
+    /// Adds the links of exported erasures, and those entries of the linked addresses that the list lacks.
+    pub async fn restore_links(&self, mut all: Vec<(Tombstone, Vec<AddressLink>)>) -> Result<(), SuppressionError> {
+        all.retain(|(_, links)| !links.is_empty());
+        self.add_links(all.iter().map(|(tombstone, links)| (tombstone.id, links.clone()))).await?;
+        let keys: Vec<_> = all.iter().flat_map(|(_, links)| links).map(|link| link.key).collect();
+        let only_entries = |(mut tombstone, links): (Tombstone, Vec<AddressLink>)| {
+            tombstone.tokens.clear();
+            tombstone.addresses.retain(|address| links.iter().any(|link| link.key == address.key));
+            tombstone.addresses.iter_mut().for_each(|address| address.is_current = false);
+            tombstone
+        };
+        self.erase(all.into_iter().map(only_entries).collect(), keys).await
+    }
+
     /// Adds links to the records of ids. Repeating it changes nothing.
-    pub async fn add_links(
+    async fn add_links(
         &self,
         all: impl IntoIterator<Item = (ErasureId, Vec<AddressLink>)>,
     ) -> Result<(), SuppressionError> {

@@ -57,7 +57,7 @@ impl BackupService {
             let (read, links) = read.ok_or_else(|| {
                 invalid_field("records", "has an erasure that is damaged or belongs to another shard")
             })?;
-            all_links.push((read.id, links));
+            all_links.push((read.clone(), links));
             let known = tombstones.remove(&read.id);
             tombstones.insert(read.id, known.into_iter().fold(read, Tombstone::merged));
         }
@@ -69,7 +69,7 @@ impl BackupService {
             return Err(ClusterError::unavailable("this node does not have the secret of these erasures yet").into());
         }
         if after.is_none() {
-            self.list.add_links(all_links).await.map_err(ClusterError::from)?;
+            self.list.restore_links(all_links).await.map_err(ClusterError::from)?;
         }
         let step =
             read_rows(self.replica(shard)?, move |rows| ErasureBatch::plan(rows, &hasher, tombstones, after.as_ref()));
