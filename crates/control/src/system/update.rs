@@ -209,7 +209,7 @@ impl TopologyUpdate {
     }
 
     /// Sets a shard's preferred leader for an operator. Refuses a node that is down, in maintenance or being
-    /// decommissioned. A repeated call succeeds although the node has gone down since.
+    /// decommissioned.
     pub fn choose_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
         if !self.topology.nodes.contains_key(&node) {
             return Err(no_such_node(node));
@@ -217,8 +217,7 @@ impl TopologyUpdate {
         let layout = self.layout();
         let may_lead = |node: &NodeId| layout.may_lead(*node);
         let replicas = layout.shards.get(&shard).map_or_default(Vec::as_slice);
-        let is_repeated = replicas.first() == Some(&node) && self.topology.restriction(node).is_none();
-        if replicas.contains(&node) && !may_lead(&node) && !is_repeated {
+        if replicas.contains(&node) && !may_lead(&node) {
             let eligible: Vec<String> =
                 replicas.iter().filter(|node| may_lead(node)).map(ToString::to_string).collect();
             let instead =
@@ -267,6 +266,11 @@ impl TopologyUpdate {
             return Err(no_such_shard(shard));
         }
         let pins = &mut self.topology.placement.pins;
+        // A caller repeats the call if its node has failed, and must not be told that the pin is refused.
+        let is_down = node.is_some_and(|node| self.observed.unreachable.contains(&node));
+        if is_down && pins.iter().any(|pin| pin.shard == shard && Some(pin.node) == node) {
+            return Ok(());
+        }
         pins.retain(|pin| pin.shard != shard);
         let Some(node) = node else { return Ok(()) };
         pins.push(LeaderPin { shard, node });
