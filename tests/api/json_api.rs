@@ -48,7 +48,7 @@ async fn errors_are_a_status_with_details() {
         (GET, &["-H", JSON, "--http2-prior-knowledge"], "{}", 400, "INVALID_FIELD"),
         (GET, &["-H", JSON], "{", 400, "INVALID_FIELD"),
         (GET, &[], "{}", 415, "INVALID_REQUEST"),
-        (GET, &["-H", JSON, "-H", "content-encoding: gzip"], "{}", 415, "INVALID_REQUEST"),
+        (GET, &["-H", JSON, "-H", "content-encoding: br"], "{}", 415, "INVALID_REQUEST"),
         (GET, &["-H", JSON, "-X", "PUT"], "{}", 405, "INVALID_REQUEST"),
         (GET, &["-H", JSON], &large, 413, "REQUEST_TOO_LARGE"),
         (GET, &["-H", JSON, "-H", chunked], &large, 413, "REQUEST_TOO_LARGE"),

@@ -4,6 +4,7 @@ pub mod admitted_call;
 pub mod bootstrap;
 pub(crate) mod budget;
 pub(crate) mod guard;
+mod gzip;
 mod in_process;
 pub(crate) mod json;
 mod options;

@@ -68,6 +68,12 @@ impl CallMemory {
         Err(self.refuse())
     }
 
+    /// Takes the memory for the compressed form of the next message, until the result is dropped.
+    pub(super) fn reserve_compressed(&self, length: usize) -> Result<Reservation, Status> {
+        let mut reservation = self.budget.reserve();
+        if reservation.grow_to(length) { Ok(reservation) } else { Err(self.refuse()) }
+    }
+
     /// Notes that all of the newest message has arrived.
     pub(super) fn note_arrival(&self) {
         self.messages().back_mut().into_iter().for_each(Reservation::note_arrival);

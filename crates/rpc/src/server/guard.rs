@@ -24,6 +24,7 @@ use tonic::{Code, Status};
 
 use super::admitted_call::AdmittedCall;
 use super::budget::CallMemory;
+use super::gzip;
 use super::json::{self, JsonRoute};
 use super::shutdown::GracefulShutdown;
 use super::{RpcServerError, ServerOptions};
@@ -124,7 +125,8 @@ impl Service<Request<Body>> for GuardedRoutes {
         }
         match (admitted, json_route) {
             (Ok(call), None) => {
-                let request = request.map(|body| call.memory.charge(call.watch_request(body)));
+                let request = gzip::decompress_call(request.map(|body| call.watch_request(body)), &call.memory);
+                let request = request.map(|body| call.memory.charge(body));
                 Box::pin(call_admitted(&mut self.routes, request, call).map(Ok))
             }
             (Ok(call), Some(json_route)) => Box::pin(json_route.serve(self.routes.clone(), request, call).map(Ok)),
@@ -220,11 +222,11 @@ pub(super) fn call_admitted(
     let method = call.incoming.method;
 
     request.extensions_mut().insert(Arc::clone(&call));
-    let is_compressed = request.headers().get("grpc-encoding").is_some_and(|encoding| encoding != "identity");
+    let is_compressed = request.headers().get(gzip::GRPC_ENCODING).is_some_and(|encoding| encoding != "identity");
     let future = routes.call(request);
     async move {
         let Ok(response) = future.await;
-        // tonic itself refuses oversized and compressed requests with a clear message, so they are only counted here.
+        // tonic itself refuses oversized requests and other compressions, so they are only counted here.
         match response.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes())) {
             Some(Code::OutOfRange) => call.gatekeeper.count_refusal("too_large"),
             Some(Code::Unimplemented) if is_compressed => call.gatekeeper.count_refusal("compressed"),

@@ -23,6 +23,7 @@ use tonic_types::StatusExt;
 use super::admitted_call::AdmittedCall;
 use super::budget::{CallMemory, PREFIX_BYTES};
 use super::guard::call_admitted;
+use super::gzip;
 use crate::status::RpcError;
 
 const OPENAPI_PATH: &str = "/openapi.json";
@@ -53,7 +54,7 @@ pub enum JsonRequestError {
     Verb(&'static str),
     #[error("the body is not declared as JSON: send `Content-Type: {JSON}`")]
     ContentType,
-    #[error("compressed requests are not supported: send the body uncompressed, without `Content-Encoding`")]
+    #[error("unsupported `Content-Encoding`: use gzip, or send the body uncompressed")]
     Compressed,
     #[error("the request is larger than {REQUEST_BYTES_MAX} bytes: split it into smaller requests")]
     TooLarge,
@@ -123,9 +124,11 @@ async fn to_grpc_request(
     if !content_type.is_some_and(|content_type| content_type.trim().eq_ignore_ascii_case(JSON)) {
         return Err(refuse(JsonRequestError::ContentType));
     }
-    if header(CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
-        return Err(refuse(JsonRequestError::Compressed));
-    }
+    let is_compressed = match header(CONTENT_ENCODING) {
+        None | Some("identity") => false,
+        Some("gzip") => true,
+        Some(_) => return Err(refuse(JsonRequestError::Compressed)),
+    };
     let length = header(CONTENT_LENGTH).and_then(|length| length.parse::<usize>().ok());
     if length.is_some_and(|length| length > REQUEST_BYTES_MAX) {
         return Err(refuse(JsonRequestError::TooLarge));
@@ -140,6 +143,15 @@ async fn to_grpc_request(
             while status.code() == Code::ResourceExhausted && body.frame().await.is_some_and(|frame| frame.is_ok()) {}
             return Err(Box::new(status_response(&status)));
         }
+    };
+    let decompress = || {
+        admitted.memory.grow_to(body.len() + gzip::declared_size(&body)?)?;
+        gzip::decompress(&body)
+    };
+    let body = match is_compressed.then(decompress).transpose() {
+        Ok(decompressed) => decompressed.unwrap_or(body),
+        Err(status) if status.code() == Code::OutOfRange => return Err(refuse(JsonRequestError::TooLarge)),
+        Err(status) => return Err(Box::new(status_response(&status))),
     };
     let message = method.request(&body).map_err(|fault| refuse(JsonRequestError::Body(fault)))?;
     let length = u32::try_from(message.len()).map_err(|_| refuse(JsonRequestError::TooLarge))?;
