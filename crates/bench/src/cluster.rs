@@ -172,7 +172,13 @@ fn customers_bytes(metrics: &str) -> u64 {
 
 fn config(sink: SocketAddr) -> Config {
     let kind = ProviderKind::Webhook { url: format!("http://{sink}/"), secret: Secret::new(WEBHOOK_SECRET) };
-    let provider = ProviderSection { in_flight_max: 64, per_second: Some(SENDS_PER_SECOND), timeout_seconds: 10, kind };
+    let provider = ProviderSection {
+        in_flight_max: 64,
+        only_to: None,
+        per_second: Some(SENDS_PER_SECOND),
+        timeout_seconds: 10,
+        kind,
+    };
     let channel = ChannelConfig { providers: vec![CHANNEL.to_owned()] };
     Config {
         delivery: DeliveryConfig {

@@ -27,7 +27,8 @@ pub struct DeliveryConfig {
     pub default_country: Option<String>,
     /// The accounts at providers, by name.
     pub providers: BTreeMap<String, ProviderSection>,
-    /// For channels whose document names no providers: the providers to try, in order, by channel.
+    /// For channels whose document names no providers: the providers to try, in order, by channel. `*` stands for
+    /// all other channels.
     pub channels: BTreeMap<String, ChannelConfig>,
 }
 
@@ -56,6 +57,8 @@ pub struct ProviderSection {
     pub per_second: Option<f64>,
     /// How long one attempt may take.
     pub timeout_seconds: u64,
+    /// The only addresses and email domains that it may send to.
+    pub only_to: Option<Vec<String>>,
     /// The provider's type and its settings.
     #[serde(flatten)]
     pub kind: ProviderKind,

@@ -40,6 +40,7 @@ struct ProviderKeys {
     in_flight_max: Option<u32>,
     per_second: Option<f64>,
     timeout_seconds: Option<u64>,
+    only_to: Option<Vec<String>>,
     path: Option<PathBuf>,
     url: Option<String>,
     secret: Option<Secret>,
@@ -87,6 +88,7 @@ impl ProviderKeys {
         });
         let in_flight_max = self.in_flight_max.unwrap_or(32);
         let per_second = self.per_second;
+        let only_to = self.only_to.clone();
         let kind = match self.r#type {
             ProviderType::Http => ProviderKind::Http(self.recipe()?),
             ProviderType::File => ProviderKind::File { path: self.path.ok_or("path")? },
@@ -124,7 +126,7 @@ impl ProviderKeys {
                 }),
             },
         };
-        Ok(ProviderSection { in_flight_max, per_second, timeout_seconds, kind })
+        Ok(ProviderSection { in_flight_max, per_second, timeout_seconds, only_to, kind })
     }
 
     /// Builds the configuration of a recipe, whose keys may have the same names as those of other provider types.

@@ -22,7 +22,7 @@ use baton_providers::file::{FileSink, OpenFileError};
 use baton_providers::http::HttpProvider;
 use baton_providers::smtp::{RETURN_PATH_USER_MAX, SmtpConfig, SmtpConfigError, SmtpProvider, SmtpTlsMode};
 use baton_providers::webhook::{WebhookConfig, WebhookConfigError, WebhookProvider};
-use baton_providers::{ProviderCourier, ProviderRegistration, Secret, UnknownProviderError};
+use baton_providers::{AllowedRecipients, ProviderCourier, ProviderRegistration, Secret, UnknownProviderError};
 
 use logins::LoginKeys;
 pub use recipes::RecipeAccount;
@@ -107,6 +107,7 @@ pub struct ConfiguredProviders {
 struct Limits {
     gate: GateConfig,
     is_rate_shared: bool,
+    only_to: Option<AllowedRecipients>,
 }
 
 /// How a provider is reached.
@@ -166,7 +167,7 @@ impl ConfiguredProviders {
         references: Option<&Arc<dyn CallbackReferences>>,
     ) -> Result<Arc<ProviderCourier>, ProviderSetupError> {
         let mut providers = Vec::new();
-        for (transport, Limits { gate, is_rate_shared }, secrets) in self.transports {
+        for (transport, Limits { gate, is_rate_shared, only_to }, secrets) in self.transports {
             let provider = match transport {
                 Transport::Ready(provider) => provider,
                 Transport::Http(provider) => Arc::new(provider.with_references(references.cloned())),
@@ -176,7 +177,7 @@ impl ConfiguredProviders {
                     Err(source) => return Err(ProviderSetupError::File { name, source }),
                 },
             };
-            providers.push(ProviderRegistration { provider, gate, is_rate_shared, secrets });
+            providers.push(ProviderRegistration { provider, gate, is_rate_shared, secrets, only_to });
         }
         Ok(ProviderCourier::new(providers, &self.channels, clock)?)
     }
@@ -187,10 +188,14 @@ fn limits(name: &str, config: &ProviderSection) -> Result<Limits, ProviderSetupE
         .per_second
         .map_or_else(|| ProviderRate::new(PER_SECOND_DEFAULT, config.in_flight_max), ProviderRate::strict);
     let rate = rate.map_err(|error| key_error(name, "per_second", format!("is not a valid rate: {error}")))?;
+    if config.only_to.is_some() && matches!(config.kind, ProviderKind::Call { .. }) {
+        return Err(key_error(name, "only_to", "does not apply to calls: limit them with `hosts`".to_owned()));
+    }
     let breaker = BreakerConfig { failures_max: FAILURES_MAX, open_for: OPEN_FOR };
     Ok(Limits {
         gate: GateConfig { breaker, in_flight_max: config.in_flight_max, rate },
         is_rate_shared: config.per_second.is_some(),
+        only_to: config.only_to.as_deref().map(AllowedRecipients::new),
     })
 }
 

@@ -6,6 +6,9 @@ use std::time::Duration;
 use crate::taxonomy::Channel;
 use crate::text_id::ChannelId;
 
+/// The name under which the configuration has the providers of every channel that it does not list.
+pub const OTHER_CHANNELS: &str = "*";
+
 /// The limits of the providers, which are listed by name.
 ///
 /// Nodes compare a hash of the `Debug` output, so renaming this type or a field makes releases appear to disagree.
@@ -24,7 +27,9 @@ impl Capabilities {
     /// Returns the providers of a message: those that its step names, else those of the channel's document, else those
     /// of the configuration.
     pub fn providers_of<'a>(&'a self, step_providers: &'a [String], channel: &'a Channel) -> &'a [String] {
-        let configured = || self.channels.get(&channel.id).map_or(&[][..], Vec::as_slice);
+        let configured = || {
+            self.channels.get(&channel.id).or_else(|| self.channels.get(OTHER_CHANNELS)).map_or(&[][..], Vec::as_slice)
+        };
         [step_providers, &channel.providers].into_iter().find(|names| !names.is_empty()).unwrap_or_else(configured)
     }
 

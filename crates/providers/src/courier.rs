@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use baton_model::capabilities::OTHER_CHANNELS;
 use baton_model::queue::DeliveryRoute;
 use baton_model::text_id::{ChannelId, JourneyId};
 use baton_ports::channel::{DeliveryAttempt, Provider};
@@ -21,10 +22,12 @@ use crate::delivery::lending::RateShare;
 use crate::delivery::{GateConfig, HoldCause, ProviderFailureStreak, ProviderGates, ProviderRate};
 pub use activity::ProviderActivity;
 pub use admission::ProviderSlot;
+pub use recipients::AllowedRecipients;
 use redaction::SecretRedactor;
 
 mod activity;
 mod admission;
+mod recipients;
 pub(crate) mod redaction;
 mod sharing;
 
@@ -39,6 +42,8 @@ pub struct ProviderRegistration {
     pub is_rate_shared: bool,
     /// Credentials that the provider might echo. They are redacted from its responses.
     pub secrets: Vec<Secret>,
+    /// The only recipients that it may send to, if it is limited.
+    pub only_to: Option<AllowedRecipients>,
 }
 
 /// A channel refers to a provider that is not configured.
@@ -66,6 +71,7 @@ pub struct ProviderCourier {
 struct ProviderEntry {
     provider: Arc<dyn Provider>,
     secrets: SecretRedactor,
+    only_to: Option<AllowedRecipients>,
     cluster_rate: Option<(ProviderRate, Mutex<RateShare>)>,
     /// The queue of transactional messages. Only the head of a queue watches the gates, so the end of an attempt wakes
     /// at most two waiters.
@@ -82,7 +88,7 @@ impl ProviderCourier {
         channels: &BTreeMap<ChannelId, Vec<String>>,
         clock: Arc<dyn Clock>,
     ) -> Result<Arc<Self>, UnknownProviderError> {
-        let entry = |ProviderRegistration { provider, gate, is_rate_shared, secrets }| {
+        let entry = |ProviderRegistration { provider, gate, is_rate_shared, secrets, only_to }| {
             let secrets = SecretRedactor::new(&secrets);
             let rate_of_cluster = is_rate_shared.then(|| (gate.rate, Mutex::default()));
             let urgent = Semaphore::new(1);
@@ -91,6 +97,7 @@ impl ProviderCourier {
                 ProviderEntry {
                     provider,
                     secrets,
+                    only_to,
                     cluster_rate: rate_of_cluster,
                     transactional_queue: urgent,
                     normal_queue: line,
@@ -233,12 +240,17 @@ impl ProviderCourier {
         order.into_iter().map(|index| self.providers[index].provider.name().to_owned()).collect()
     }
 
-    /// Returns the indexes of the providers in `names`, or of the channel's providers if `names` is empty.
+    /// Returns the indexes of the providers in `names`, or of the channel's providers if `names` is empty. If the node
+    /// has providers for all other channels, the channel's also take the place of names that it lacks.
     fn provider_order(&self, channel: &ChannelId, names: &[String]) -> Result<Vec<usize>, String> {
+        let for_others = self.by_channel.get(OTHER_CHANNELS);
+        let of_channel = || self.by_channel.get(channel).or(for_others).cloned();
         if names.is_empty() {
-            return self.by_channel.get(channel).cloned().ok_or_else(|| format!("channel `{channel}` has no provider"));
+            return of_channel().ok_or_else(|| format!("channel `{channel}` has no provider"));
         }
-        provider_indexes(&self.by_name, names).map_err(|name| format!("there is no provider `{name}`"))
+        provider_indexes(&self.by_name, names).or_else(|name| {
+            for_others.and_then(|_| of_channel()).ok_or_else(|| format!("there is no provider `{name}`"))
+        })
     }
 
     /// Returns the indexes of the providers that can deliver on `route`, which is empty if none supports the device's

@@ -31,6 +31,8 @@ pub mod smtp;
 mod testing;
 pub mod webhook;
 
-pub use courier::{ProviderActivity, ProviderCourier, ProviderRegistration, ProviderSlot, UnknownProviderError};
+pub use courier::{
+    AllowedRecipients, ProviderActivity, ProviderCourier, ProviderRegistration, ProviderSlot, UnknownProviderError,
+};
 pub use delivery::lending::{LOAN_ROUND, RATE_PARTS, RateDemand};
 pub use secret::Secret;

@@ -11,7 +11,7 @@ use baton_config::{
 };
 use baton_ctl::documents::DocumentSources;
 use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints, ProcessEnv, current_context};
-
+use baton_model::capabilities::OTHER_CHANNELS;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -54,9 +54,14 @@ pub(crate) struct DevArgs {
     /// File to write messages to [default: a file in the temporary directory]
     #[arg(long, value_name = "FILE")]
     messages: Option<PathBuf>,
-    /// Channels whose messages are written to that file
-    #[arg(long, value_name = "ID", value_delimiter = ',', default_value = "email,sms,push,app,webhook,whatsapp")]
+    /// Channels whose messages are written to that file; `*` stands for all
+    #[arg(long, value_name = "ID", value_delimiter = ',', default_value = OTHER_CHANNELS)]
     channels: Vec<String>,
+    /// Node configuration whose `delivery` section is used, so that its providers send real messages
+    ///
+    /// Channels for which it has no provider are still written to the file.
+    #[arg(long, value_name = "FILE")]
+    providers: Option<PathBuf>,
     /// Mail server for the channel `email`, without TLS or a login, such as a local Mailpit at 127.0.0.1:1025
     #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
     smtp: Option<SocketAddr>,
@@ -133,6 +138,7 @@ impl DevArgs {
             in_flight_max: 64,
             per_second: Some(10_000.0),
             timeout_seconds: 10,
+            only_to: None,
             kind: ProviderKind::File { path: messages },
         };
         let channel = |id: &String| (id.clone(), ChannelConfig { providers: vec![PROVIDER.to_owned()] });
@@ -146,6 +152,12 @@ impl DevArgs {
             telemetry: TelemetryConfig { filter: DEFAULT_LOG_FILTER.to_owned(), ..TelemetryConfig::default() },
             ..Config::default()
         };
+        if let Some(path) = &self.providers {
+            let loaded = LoadedConfig::load(Some(path), &[]).map_err(|error| super::config::refused(&error))?;
+            let defaults = std::mem::replace(&mut own.delivery, loaded.config.delivery);
+            own.delivery.providers = defaults.providers.into_iter().chain(own.delivery.providers).collect();
+            own.delivery.channels = defaults.channels.into_iter().chain(own.delivery.channels).collect();
+        }
         if let Some(server) = self.smtp {
             let kind = ProviderKind::Smtp {
                 host: server.ip().to_string(),

@@ -219,7 +219,13 @@ impl DemoCluster {
 }
 
 fn delivery(app: &HttpSink, secret: Secret, mail: &SmtpSink) -> DeliveryConfig {
-    let provider = |kind| ProviderSection { in_flight_max: 64, per_second: Some(10_000.0), timeout_seconds: 10, kind };
+    let provider = |kind| ProviderSection {
+        in_flight_max: 64,
+        only_to: None,
+        per_second: Some(10_000.0),
+        timeout_seconds: 10,
+        kind,
+    };
     // The sink bounces nothing, so health need not warn that bounces cannot arrive.
     let inbound =
         Box::new(SmtpInboundConfig { webhook_password: Some(secret.clone()), ..SmtpInboundConfig::default() });

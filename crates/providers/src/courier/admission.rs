@@ -195,7 +195,7 @@ impl ProviderSlot {
     }
 
     /// Makes the request.
-    pub async fn deliver(&mut self, delivery: DeliveryAttempt) -> AttemptReport {
+    pub async fn deliver(&mut self, mut delivery: DeliveryAttempt) -> AttemptReport {
         let Some(GatePermit { provider: index, pass }) = self.permit else {
             let channel = delivery.channel;
             let platform = delivery.device.map_or_default(|device| device.kind);
@@ -210,8 +210,12 @@ impl ProviderSlot {
             let reason = "a rehearsal of a restore or a replaced cluster uses no provider".to_owned();
             return AttemptReport { provider: None, outcome: ProviderOutcome::FailedPermanently { reason } };
         }
+        let ProviderEntry { provider, secrets, activity, only_to, .. } = &self.courier.providers[index];
+        if only_to.as_ref().is_some_and(|allowed| !allowed.admit(&mut delivery.message)) {
+            let reason = format!("the recipient is not in `only_to` of provider `{}`", provider.name());
+            return AttemptReport { provider: None, outcome: ProviderOutcome::FailedPermanently { reason } };
+        }
         self.made_request = true;
-        let ProviderEntry { provider, secrets, activity, .. } = &self.courier.providers[index];
         let is_first = delivery.attempt <= 1;
         let is_to_device = delivery.device.is_some();
         let at = delivery.attempted_at;

@@ -88,7 +88,13 @@ fn config(
 ) -> ProviderRegistration {
     let outcomes = Mutex::new(std::iter::repeat_n(retry(), failures).collect());
     let provider = Arc::new(FakeProvider { name, latency: Duration::from_millis(latency_ms), outcomes });
-    ProviderRegistration { provider, gate: gate(in_flight_max, per_second), is_rate_shared: true, secrets: Vec::new() }
+    ProviderRegistration {
+        provider,
+        gate: gate(in_flight_max, per_second),
+        is_rate_shared: true,
+        secrets: Vec::new(),
+        only_to: None,
+    }
 }
 
 fn gate(in_flight_max: u32, per_second: f64) -> GateConfig {
@@ -148,6 +154,7 @@ async fn emails_fail_over_when_a_relay_denies_sending() {
                 gate: gate(8, 1e6),
                 is_rate_shared: true,
                 secrets: Vec::new(),
+                only_to: None,
             }
         });
         let courier = courier(&TestClock::start(), relays, &["first", "second"]).unwrap();
@@ -168,6 +175,7 @@ async fn default_sender_comes_from_the_first_provider_that_has_one() {
         gate: gate(8, 1e6),
         is_rate_shared: true,
         secrets: Vec::new(),
+        only_to: None,
     };
     let courier = courier(&TestClock::start(), [config("file", 0, 0, 8, 1e6), relay], &["file"]).unwrap();
     for (providers, expected) in [(vec![], None), (vec!["file", "relay"], Some("Shop <shop@shop.example>"))] {
