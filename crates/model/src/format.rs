@@ -49,6 +49,14 @@ impl DataFormat {
     pub const UNSIGNED_IN_RULES: Self = Self(11);
     /// Without `reentry`, a further event is not ignored: it gets its own notice or digest item, or moves the date.
     pub const NO_IGNORED_EVENTS: Self = Self(11);
+    /// A waiting message of a pinned enrolment is rendered from the newest template.
+    pub const NEWEST_TEMPLATES: Self = Self(11);
+    /// A schedule reads a date that JavaScript wrote as midnight UTC as a day.
+    pub const MIDNIGHT_DAYS: Self = Self(11);
+    /// A late event changes a list, and so does the event `List Changed`. A digest can keep sums.
+    pub const EXACT_LISTS: Self = Self(11);
+    /// Documents can use short forms, shared values and aliases of events.
+    pub const SHORT_FORMS: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
     /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.

@@ -76,7 +76,15 @@ fn run(
 ) -> Result<LiquidValue, LiquidError> {
     let some_time = LiquidValue::text("2000-01-01T00:00:00Z");
     let is_first_literal = matches!(arguments.first(), Some(LiquidValue::Text(_)));
-    let input = FilterInput { value, arguments, is_first_literal, now: Some(&some_time), message: None, budget };
+    let input = FilterInput {
+        value,
+        arguments,
+        is_first_literal,
+        now: Some(&some_time),
+        message: None,
+        prints_times: false,
+        budget,
+    };
     call.filter.run(input, is_html).map_err(|reason| LiquidError::new(call.at, reason))
 }
 

@@ -12,7 +12,7 @@ use crate::render::budget::{RenderBudget, VALUE_BYTES};
 use crate::value::LiquidValue;
 
 mod by_field;
-mod date;
+pub(crate) mod date;
 mod encoding;
 mod list;
 mod local;
@@ -48,12 +48,19 @@ pub(crate) struct FilterInput<'a> {
     pub(crate) now: Option<&'a LiquidValue>,
     /// The variable `message`, which has the language and the time zone.
     pub(crate) message: Option<&'a LiquidValue>,
+    /// Whether the template prints the time of day of any value.
+    pub(crate) prints_times: bool,
     /// The caller has already charged for one pass over the value and the arguments. A filter charges for any further
     /// work.
     pub(crate) budget: &'a RenderBudget,
 }
 
 impl FilterInput<'_> {
+    /// Returns a field of the variable `message`, or an empty string.
+    fn message_field(&self, name: &str) -> String {
+        self.message.and_then(|message| message.field(name)).map_or_default(|value| value.to_text().into_owned())
+    }
+
     fn argument(&self, index: usize) -> &LiquidValue {
         self.arguments.get(index).unwrap_or(&LiquidValue::Nil)
     }

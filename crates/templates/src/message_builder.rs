@@ -206,6 +206,8 @@ impl MessageBuilder<'_> {
             message_language(self.language.map(Language::to_string).as_deref().unwrap_or(default), recipient)
         });
         let mut roots = roots(self.variables, language.as_deref());
+        roots.prints_times =
+            self.template.reads.prints_times(|id| Some(&self.set.templates.get(id)?.as_ref().ok()?.reads));
         roots.values.extend(self.unsubscribe.iter().map(|url| (LINK, LiquidValue::text(html::strip_marks(url)))));
         roots
     }

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
 
-use crate::syntax::expression::{LiquidPath, PathStep};
+use crate::filters::date::prints_time;
+use crate::syntax::expression::{FilteredExpression, LiquidExpression, LiquidPath, PathStep};
 use crate::syntax::node::LiquidBody;
 use crate::syntax::walk::{SyntaxItem, walk};
 
@@ -18,6 +19,8 @@ pub(crate) struct TemplateReads {
     variables: FieldSelection,
     /// The templates that it renders. They see the same variables.
     templates: BTreeSet<TemplateId>,
+    /// Whether it may print the time of day of a value other than the current time.
+    has_time_format: bool,
 }
 
 impl TemplateReads {
@@ -26,9 +29,7 @@ impl TemplateReads {
         for body in bodies {
             walk(body, &mut |seen| match seen {
                 SyntaxItem::Path(path) => reads.add(path),
-                SyntaxItem::Filtered(value) if value.calls.iter().any(|call| call.filter.name == "local_date") => {
-                    reads.variables.add(["message", "timezone"]);
-                }
+                SyntaxItem::Filtered(value) => reads.add_dates(value),
                 SyntaxItem::Render(render) => drop(reads.templates.insert(render.template.clone())),
                 _ => {}
             });
@@ -50,6 +51,24 @@ impl TemplateReads {
             next.extend(reads.templates.iter().filter(|id| seen.insert(*id)));
         }
         variables
+    }
+
+    /// Whether the template, or one that it renders directly, may print the time of day of a value.
+    pub(crate) fn prints_times<'a>(&self, find: impl Fn(&TemplateId) -> Option<&'a Self>) -> bool {
+        self.has_time_format || self.templates.iter().filter_map(find).any(|reads| reads.has_time_format)
+    }
+
+    fn add_dates(&mut self, value: &FilteredExpression) {
+        let is_now = match &value.value {
+            LiquidExpression::Path(path) => matches!(path.names()[..], ["now"] | ["message", "time"]),
+            LiquidExpression::Literal(_) | LiquidExpression::Range(_) => true,
+        };
+        for call in value.calls.iter().filter(|call| ["date", "local_date"].contains(&call.filter.name)) {
+            self.variables.add(["message", "timezone"]);
+            let may_print_time =
+                |format: &LiquidExpression| format.literal().is_none_or(|it| prints_time(&it.to_text()));
+            self.has_time_format |= !is_now && call.arguments.first().is_some_and(may_print_time);
+        }
     }
 
     fn add(&mut self, path: &LiquidPath) {

@@ -235,7 +235,7 @@ pub(crate) fn roots(variables: &TemplateVariables, language: Option<&str>) -> Gl
         roots.into_iter().map(|(name, fields)| (name, LiquidValue::map(fields, &html::strip_marks))).collect();
     let now = values["message"].field("time");
     values.extend(now.clone().map(|now| ("now", now)));
-    GlobalVariables { values, now }
+    GlobalVariables { values, now, prints_times: false }
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
-//! Finds uses of `date` and `money` that a recipient would misread: hours in UTC, and English in a translation.
+//! Finds uses of `date` and `money` that go wrong for some recipients, such as English in a translation.
 
 use baton_journey::references::ReferenceTarget;
 
 use crate::compiled_template::TemplatePart;
+use crate::filters::date::has_directive;
 use crate::references::referent;
 use crate::syntax::expression::{FilterCall, LiquidExpression};
 use crate::syntax::walk::{SyntaxItem, walk};
@@ -21,21 +22,13 @@ pub(crate) fn find(part: TemplatePart<'_>) -> Vec<(usize, &'static str)> {
 
 fn problem(call: &FilterCall, is_translated: bool) -> Option<&'static str> {
     let format = call.arguments.first().and_then(LiquidExpression::literal).map_or_default(|it| it.to_text());
-    let prints = |letters: &str| {
-        let mut directives = format.split('%').skip(1).filter_map(|rest| rest.chars().find(char::is_ascii_alphabetic));
-        directives.any(|letter| letters.contains(letter))
-    };
-    let shows_zone = || prints("zZQ") || format.contains("UTC") || format.ends_with('Z');
     match (call.filter.name, call.arguments.get(1)) {
-        ("date", None) if prints("HIklRrTXc") && !shows_zone() => {
-            Some("`date` prints this time in UTC: use `local_date` for the recipient's time zone")
-        }
         ("date" | "local_date", Some(LiquidExpression::Path(zone)))
             if referent(zone) == Some(ReferenceTarget::Trait("timezone".to_owned())) =>
         {
             Some("the message fails for a customer without the trait `timezone`: use `message.timezone`")
         }
-        ("date", _) if is_translated && prints("AaBb") => {
+        ("date", _) if is_translated && has_directive(&format, "AaBb") => {
             Some("`date` prints English names in this translation: use `local_date`")
         }
         ("money", _) if is_translated => Some("`money` prints the English form in this translation: use `local_money`"),

@@ -23,7 +23,7 @@ fn fields<const N: usize>(fields: [(&str, Value); N]) -> Fields {
 fn roots_of(customer: &Fields) -> GlobalVariables {
     let now = LiquidValue::text("2026-03-02T09:30:00Z");
     let values = [("customer", LiquidValue::map(customer, &strip_marks)), ("now", now.clone())];
-    GlobalVariables { values: values.into_iter().collect(), now: Some(now) }
+    GlobalVariables { values: values.into_iter().collect(), now: Some(now), prints_times: false }
 }
 
 fn roots() -> GlobalVariables {

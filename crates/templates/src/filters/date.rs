@@ -1,4 +1,5 @@
-//! The `date` filter, which formats a time in UTC or in a given zone: `| date: "%H:%M", "Europe/Berlin"`.
+//! The `date` filter, which formats a time in the zone of the message or in a given one:
+//! `| date: "%H:%M", "Europe/Berlin"`.
 //!
 //! The input is a timestamp, a date, a Unix time in seconds, or `now`, the time of sending. A time without a zone is
 //! read in the output zone, so it keeps its hour. As in Liquid, any other input is printed unchanged.
@@ -22,20 +23,51 @@ pub(super) const DIRECTIVE_BYTES: usize = 256;
 pub(super) fn date(input: &FilterInput<'_>) -> FilterResult {
     let format = input.argument(0).to_text();
     input.budget.charge_each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
-    let zone = named_zone(input)?.unwrap_or(TimeZone::UTC);
+    let zone = output_zone(input, &format)?;
     let Some(instant) = instant(input, zone).filter(|_| !format.is_empty()) else { return Ok(input.value.clone()) };
     let text = strtime::format(&*format, &instant);
     text.map(LiquidValue::text).map_err(|error| format!("invalid date format `{format}`: {error}"))
 }
 
-/// Returns the time zone in the second argument, if there is one.
-pub(super) fn named_zone(input: &FilterInput<'_>) -> Result<Option<TimeZone>, String> {
-    match input.argument(1) {
-        LiquidValue::Nil => Ok(None),
-        name => time::zone(&name.to_text()).map(Some).ok_or_else(|| {
-            format!("unknown time zone `{}`: expected an IANA name such as `Europe/Berlin`", name.to_text())
-        }),
+/// Returns the zone in which a format prints the input: that of the second argument, or else that of the message.
+pub(super) fn output_zone(input: &FilterInput<'_>, format: &str) -> Result<TimeZone, String> {
+    if !input.argument(1).is_nil() {
+        let name = input.argument(1).to_text();
+        return time::zone(&name)
+            .ok_or_else(|| format!("unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`"));
     }
+    let text = input.value.to_text();
+    let is_day = !input.prints_times && !prints_time(format) && time::javascript_day(&text).is_some();
+    if is_day || names_utc(format) {
+        return Ok(TimeZone::UTC);
+    }
+    // UTC usually means that no zone is known, so a time then keeps the offset that it was written in.
+    let known = time::zone(&input.message_field("timezone")).filter(|zone| zone.iana_name() != Some("UTC"));
+    let written = || Some(temporal::Pieces::parse(text.trim()).ok()?.to_numeric_offset()?.to_time_zone());
+    Ok(known.or_else(written).unwrap_or(TimeZone::UTC))
+}
+
+/// Whether a format has a directive with one of these letters.
+pub(crate) fn has_directive(format: &str, letters: &str) -> bool {
+    let mut directives = format.split('%').skip(1).filter_map(|rest| rest.chars().find(char::is_ascii_alphabetic));
+    directives.any(|letter| letters.contains(letter))
+}
+
+/// Whether a format prints the time of day.
+pub(crate) fn prints_time(format: &str) -> bool {
+    has_directive(format, "HIklRrTXc")
+}
+
+/// Whether the literal text of a format says that the time is in UTC, as in `%H:%M UTC` or `%Y%m%dT%H%M%SZ`.
+fn names_utc(format: &str) -> bool {
+    let has_zulu = format.match_indices('Z').any(|(at, _)| {
+        matches!(
+            format.as_bytes()[..at],
+            [.., b'%', b'M' | b'S' | b'T' | b'R' | b'L' | b'N' | b'f'] | [.., b'0'..=b'9' | b'.', b'N' | b'f' | b'0']
+        )
+    });
+    has_zulu
+        || (["UTC", "GMT", "+00:00", "+0000"].iter().any(|name| format.contains(name)) && !has_directive(format, "z"))
 }
 
 pub(super) fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<ZonedDateTime> {

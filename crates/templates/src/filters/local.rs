@@ -1,13 +1,10 @@
 //! The filters that write dates, numbers and money in the language and time zone of the message. A value that they
 //! cannot read is printed unchanged, because it may already be formatted.
 
-use baton_model::time;
 use jiff::fmt::strtime;
-use jiff::fmt::temporal::Pieces;
-use jiff::tz::TimeZone;
 use jiff::{Timestamp, ZonedDateTime};
 
-use super::date::{DIRECTIVE_BYTES, instant, named_zone};
+use super::date::{DIRECTIVE_BYTES, instant, output_zone};
 use super::money::CURRENCY_SYMBOLS;
 use super::{FilterInput, FilterResult};
 use crate::decimal;
@@ -28,7 +25,7 @@ const PLACES_MAX: u32 = 9;
 pub(super) fn date(input: &FilterInput<'_>) -> FilterResult {
     let format = if input.argument(0).is_nil() { "%x".into() } else { input.argument(0).to_text() };
     input.budget.charge_each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
-    let zone = named_zone(input)?.unwrap_or_else(|| recipient_zone(input));
+    let zone = output_zone(input, &format)?;
     // A Unix time that is too large to be in seconds is in milliseconds.
     let in_milliseconds =
         || Some(Timestamp::from_millisecond(input.value.to_text().parse().ok()?).ok()?.to_zoned_datetime(zone.clone()));
@@ -96,19 +93,7 @@ fn write(value: &LiquidValue, places: Option<u32>, style: &NumberStyle) -> Resul
 
 fn locale(input: &FilterInput<'_>) -> Result<MessageLocale, String> {
     input.budget.charge_each(1, DIRECTIVE_BYTES)?;
-    Ok(MessageLocale::new(&message_field(input, "language")))
-}
-
-/// The message's time zone. UTC usually means that none is known, so a time then keeps the offset that it was written
-/// in.
-fn recipient_zone(input: &FilterInput<'_>) -> TimeZone {
-    let known = time::zone(&message_field(input, "timezone")).filter(|zone| zone.iana_name() != Some("UTC"));
-    let written = || Some(Pieces::parse(input.value.to_text().trim()).ok()?.to_numeric_offset()?.to_time_zone());
-    known.or_else(written).unwrap_or(TimeZone::UTC)
-}
-
-fn message_field(input: &FilterInput<'_>, name: &str) -> String {
-    input.message.and_then(|message| message.field(name)).map_or_default(|value| value.to_text().into_owned())
+    Ok(MessageLocale::new(&input.message_field("language")))
 }
 
 /// Replaces the directives of a format that depend on the language.
@@ -178,6 +163,24 @@ mod tests {
             assert_eq!(render(&expression, language, zone).as_deref(), Some(expected), "{arguments}");
         }
         assert_eq!(render("'2026-03-10' | local_date", "de", "America/Denver").as_deref(), Some("10.03.2026"));
+    }
+
+    #[test]
+    fn date_is_in_the_zone_of_the_message_unless_its_format_says_utc() {
+        for (expression, expected) in [
+            ("'2026-03-10T15:00:00+01:00' | date: '%H:%M'", "07:00"),
+            ("'2026-03-10T15:00:00+01:00' | date: '%H:%M %Z'", "07:00 PDT"),
+            ("'2026-03-10T15:00:00+01:00' | date: '%H:%M', 'UTC'", "14:00"),
+            ("'2026-03-10T15:00:00+01:00' | date: '%H:%M UTC'", "14:00 UTC"),
+            ("'2026-03-10T15:00:00+01:00' | date: '%Y%m%dT%H%M%SZ'", "20260310T140000Z"),
+            ("'2026-03-10T15:00:00+01:00' | date: '%FT%T.000Z'", "2026-03-10T14:00:00.000Z"),
+            ("'1990-01-07T00:00:00.000Z' | date: '%-d %B'", "7 January"),
+            ("'1990-01-07T00:00:00.000Z' | local_date: '%-d %B'", "7 January"),
+            ("'1990-01-07T00:00:00.000Z' | local_date: '%-d %B %R'", "6 January 16:00"),
+            ("'1990-01-07T00:00:00.000Z' | local_date: '%-d %B', message.timezone", "6 January"),
+        ] {
+            assert_eq!(render(expression, "en", "America/Los_Angeles").as_deref(), Some(expected), "{expression}");
+        }
     }
 
     #[test]

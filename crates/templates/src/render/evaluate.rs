@@ -119,6 +119,7 @@ impl LiquidRenderer<'_, '_> {
             is_first_literal,
             now: self.roots.now.as_ref(),
             message: self.roots.values.get("message"),
+            prints_times: self.roots.prints_times,
             budget: &self.budget,
         };
         Ok(call.filter.run(input, self.is_html)?)

@@ -12,6 +12,8 @@ pub(crate) struct GlobalVariables {
     pub(crate) values: BTreeMap<&'static str, LiquidValue>,
     /// When the message goes out.
     pub(crate) now: Option<LiquidValue>,
+    /// Whether the template prints the time of day of any value. Midnight UTC is then a time, and not a day.
+    pub(crate) prints_times: bool,
 }
 
 /// The local variables and tag state of one template.

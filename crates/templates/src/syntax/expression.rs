@@ -108,6 +108,12 @@ fn constant(name: &str) -> Option<LiquidValue> {
 }
 
 impl LiquidPath {
+    /// Returns the variable and its fields, up to the first computed key.
+    pub(crate) fn names(&self) -> Vec<&str> {
+        let steps = std::iter::once(&self.root).chain(&self.steps);
+        steps.map_while(|step| if let PathStep::Name(name) = step { Some(&**name) } else { None }).collect()
+    }
+
     fn parse(at: usize, root: PathStep, tokens: &mut TokenCursor<'_>) -> Result<Self, LiquidError> {
         let mut steps = Vec::new();
         loop {
