@@ -97,5 +97,5 @@ pub use state::timers::ArmedTimers;
 pub use state::waiting::WaitState;
 pub use state::{CustomerSections, StateRows, StoredCustomer, StoredSections};
 pub use timer_key::TimerKey;
-pub use unsigned::restrict_unsigned;
+pub use unsigned::{is_special_event, restrict_unsigned};
 pub use warnings::warnings;

@@ -10,6 +10,7 @@ pub(crate) mod device;
 mod group;
 pub(crate) mod imported;
 mod last_seen;
+pub(crate) mod lists;
 pub(crate) mod opt_out_event;
 pub(crate) mod parts;
 pub(crate) mod spelling;
@@ -226,7 +227,7 @@ pub(crate) fn record(turn: &mut Turn<'_>, statement: PreferenceStatement) -> boo
 type ReservedEventHandler = fn(&mut Profile, &EncodedFields, Timestamp) -> Result<(), EventRejection>;
 
 /// Returns the handler for a ticket event or `Suppression Lifted`.
-pub(crate) fn reserved_handler(event: &Event) -> Option<ReservedEventHandler> {
+fn reserved_handler(event: &Event) -> Option<ReservedEventHandler> {
     let change: ReservedEventHandler = match event.name.as_str() {
         ticket::OPENED | ticket::REOPENED => ticket::open,
         ticket::RESOLVED => ticket::resolve,

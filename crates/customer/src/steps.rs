@@ -28,8 +28,8 @@ use baton_rules::Expression;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::phases::exits::{EnrolmentExit, complete, exit};
-use crate::phases::places;
 use crate::phases::transitions::{Transition, depart};
+use crate::phases::{entries, places};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::{StepPosition, WaitState};
@@ -77,6 +77,12 @@ pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
     let Some((_, step)) = journey.find(&position.step) else {
         return mark_faulted(turn, id, "the step does not exist in the enrolment's version");
     };
+    if enrolment.event.historical
+        && !step.kind.runs_late()
+        && journey.follows_late_events(turn.environment.settings.format)
+    {
+        return exit(turn, id, EnrolmentExit::from_code(ReasonCode::TooOld, entries::TOO_OLD));
+    }
     if places::must_wait_to_send(turn, enrolment) {
         return wait(turn, id, WaitState::Queued, None);
     }

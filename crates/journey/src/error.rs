@@ -159,7 +159,6 @@ impl DocumentReporter<'_> {
 
     /// Records that these fields below `path` need a data format, even if they have no value: a node that does not
     /// know a field rejects the document. For a new kind of document, name the field `kind`.
-    #[cfg_attr(not(test), expect(dead_code, reason = "every format that a cluster can have supports all fields"))]
     pub(crate) fn require_format(&mut self, format: DataFormat, path: &DocumentPath, fields: &[&str]) {
         for path in fields.iter().map(|field| path.join(field)) {
             if self.tree.find(&path).is_some() {

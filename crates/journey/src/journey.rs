@@ -24,6 +24,7 @@ use crate::digest::DocumentDigest;
 use crate::due_date::DueDate;
 use crate::experiment::Holdout;
 use crate::goal::Goal;
+use crate::publish::graph::{reachable_steps, successors};
 use crate::schedule::{EntrySchedule, ScheduleKind};
 use crate::step::message::MessageStep;
 use crate::step::{JourneyStep, StepIndex, StepKind, StepTarget};
@@ -176,6 +177,20 @@ impl Journey {
             ExitTrigger::Event(pattern) => Some(pattern),
             ExitTrigger::When(_) => None,
         })
+    }
+
+    /// Whether a late event enrols a customer, so that the journey's `list` steps run. Such an enrolment ends at the
+    /// first step that does not [run late](StepKind::runs_late).
+    pub fn follows_late_events(&self, format: DataFormat) -> bool {
+        // If a late event can restart an enrolment that waits, the new one must go on.
+        if format < DataFormat::EXACT_LISTS
+            || (self.has_wait() && self.on_duplicate_key(format) != OnDuplicateKey::Ignore)
+        {
+            return false;
+        }
+        let edges = self.steps.iter().map(|step| if step.kind.runs_late() { successors(step) } else { Vec::new() });
+        let reached = reachable_steps(&edges.collect::<Vec<_>>(), 0, &[]);
+        reached.into_iter().any(|index| matches!(self.steps[index].kind, StepKind::List(_)))
     }
 
     /// Whether it has a `digest` step.

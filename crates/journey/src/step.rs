@@ -118,6 +118,12 @@ pub enum StepKind {
 }
 
 impl StepKind {
+    /// Whether the step is still right for an event that is too old to start a journey: it changes a list, or only
+    /// chooses the next step.
+    pub fn runs_late(&self) -> bool {
+        matches!(self, Self::List(_) | Self::Branch(_) | Self::Goto(_) | Self::Exit(_))
+    }
+
     /// Whether the step waits for a time, an event or a person.
     pub fn is_wait(&self) -> bool {
         matches!(self, Self::Delay(_) | Self::TimeWindow(_) | Self::WaitFor(_) | Self::Digest(_) | Self::Approval(_))

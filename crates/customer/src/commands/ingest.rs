@@ -212,7 +212,15 @@ fn update_profile(
         resolve_tag_changes(turn, event);
         profile::after_event(&turn.state.profile, &profile::stated::effective(turn, event), times, turn.log)
     };
-    let Some(profile) = after.map_err(AbortReason::Rejected)? else {
+    let mut after = after.map_err(AbortReason::Rejected)?;
+    if profile::lists::is_change(event, turn.environment.settings.format)
+        && !is_unsigned(event)
+        && !provenance.is_guest()
+    {
+        let profile = after.get_or_insert_with(|| Profile::clone(&turn.state.profile));
+        profile::lists::apply_event(profile, event, timing.occurred_at).map_err(AbortReason::Rejected)?;
+    }
+    let Some(profile) = after else {
         return Ok(());
     };
     // A full profile must not prevent an opt-out, so such an event is accepted without its traits.

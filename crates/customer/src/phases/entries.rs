@@ -37,6 +37,9 @@ pub(crate) use explain::{event_independent_refusal, explain_entry};
 use refusal::AdmittedEntry;
 pub(crate) use refusal::capacity_refusal;
 
+/// Why a late event starts no journey.
+pub(crate) const TOO_OLD: &str = "the event is older than `cluster.trigger_max_age_hours`, and so counts as historical";
+
 /// Tries to enter the journeys that the event triggers, highest priority first.
 pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
     let current = Arc::clone(&turn.current);
@@ -51,25 +54,27 @@ pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
 }
 
 /// Records a refusal for each journey that the event would have triggered, had it arrived in time. A trusted event
-/// still restarts or updates a live enrolment, which would otherwise go on with what is no longer true.
+/// still restarts or updates a live enrolment, which would otherwise go on with what is no longer true. It also runs
+/// the `list` steps with which a journey begins.
 pub(crate) fn react_late(turn: &mut Turn<'_>, event: &Arc<StoredEvent>, is_trusted: bool) {
     let current = Arc::clone(&turn.current);
     let started = journey_started_by(&event.name, &event.properties).map(EntryTrigger::Started);
     let started = started.iter().flat_map(|trigger| current.entered_by(trigger));
-    let mut has_replaced = false;
+    let mut has_entered = false;
     for journey in current.index.triggered_by(event).into_iter().chain(started) {
         if ignored::is_ignored(turn, journey, event) {
             continue;
         }
-        if is_trusted && replaces_live(turn, journey, event) {
+        if is_trusted
+            && (journey.follows_late_events(turn.environment.settings.format) || replaces_live(turn, journey, event))
+        {
             try_enter(turn, std::slice::from_ref(journey), event);
-            has_replaced = true;
+            has_entered = true;
         } else {
-            let detail = "the event is older than `cluster.trigger_max_age_hours`, and so counts as historical";
-            refuse(turn, journey, Reason::new(ReasonCode::TooOld, detail), Vec::new());
+            refuse(turn, journey, Reason::new(ReasonCode::TooOld, TOO_OLD), Vec::new());
         }
     }
-    if has_replaced {
+    if has_entered {
         pass::react_to_historical(turn);
     }
 }

@@ -119,6 +119,12 @@ fn brought_items(turn: &Turn<'_>, step_visit: StepVisit<'_>) -> Digest {
 
 /// Adds the `brought` items in their order, and counts those that an earlier digest did not keep.
 fn add_items(turn: &mut Turn<'_>, collector: EnrolmentId, brought: &Digest, step: &DigestStep) {
+    // The sums are stored first, because the items take whatever room is left.
+    let digest = turn.enrolment(collector).filter(|_| !step.sums.is_empty());
+    if let Some(mut digest) = digest.and_then(|it| Digest::from_context(it.context())) {
+        digest.add_totals(brought, step);
+        context::store(turn, collector, digest.into_context());
+    }
     let own = turn.enrolment(collector).map(ItemOrigin::of);
     let origins = brought.origins.as_deref().unwrap_or_default();
     let mut indexes: Vec<_> = (0..brought.items.len().max(origins.len())).collect();
@@ -126,7 +132,9 @@ fn add_items(turn: &mut Turn<'_>, collector: EnrolmentId, brought: &Digest, step
         indexes[..brought.items.len()].reverse();
     }
     for &index in &indexes {
-        add_item(turn, collector, origins.get(index).or(own.as_ref()), brought.items.get(index), step);
+        let item = brought.items.get(index);
+        let origin = origins.get(index).or(own.as_ref()).map(|origin| origin.with_amounts(item, step));
+        add_item(turn, collector, origin.as_ref(), item, step);
     }
     let unlisted = brought.count - i64::try_from(indexes.len()).unwrap_or(i64::MAX);
     if unlisted > 0

@@ -5,17 +5,16 @@
 
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::step::add_or_remove::{ListStep, PreferenceStep};
-use baton_model::customer_set::{CustomerSet, LISTS_TRAIT};
+use baton_model::customer_set::CustomerSet;
 use baton_model::permission::{Preference, StatementBasis};
 use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
-use baton_model::value::Value;
 use jiff::Timestamp;
 
 use super::update_profile::store_profile;
 use super::{StepOutcome, StepVisit, evaluate_to_string};
 use crate::phases::transitions::Transition;
-use crate::profile::parts;
+use crate::profile::lists::ListChange;
 use crate::turn::Turn;
 use crate::turn::record::check;
 use crate::{Enrolment, profile};
@@ -48,29 +47,15 @@ pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &List
             .map(|key| format!("{}:{key}", change.list))
             .filter(|name| CustomerSet::is_valid_name(name)),
     };
-    let Some(name) = name.map(Value::String) else {
+    let Some(list) = name else {
         return StepOutcome::Error("`key` must evaluate to a number, or to a short string on one line".to_owned());
     };
-    let mut lists = match turn.state.profile.traits.get(LISTS_TRAIT) {
-        None => Vec::new(),
-        Some(Value::List(lists)) => lists.clone(),
-        Some(_) => return StepOutcome::Error(format!("trait `{LISTS_TRAIT}` is not a list")),
-    };
-    let stated_at = stated_time(turn, step_visit);
-    let part = name.as_str().unwrap_or_default().to_owned();
+    let change_of_list =
+        ListChange { list, is_added: change.add, at: turn.due, stated_at: stated_time(turn, step_visit) };
     let mut profile = Profile::clone(&turn.state.profile);
-    let is_overtaken = stated_at.is_some_and(|at| parts::is_overtaken(&profile, LISTS_TRAIT, &part, at));
-    if lists.contains(&name) != change.add && !is_overtaken {
-        lists.retain(|known| *known != name);
-        lists.extend(change.add.then_some(name));
-        let at = stated_at.map_or(turn.due, |at| profile.trait_time(LISTS_TRAIT).map_or(at, |known| known.max(at)));
-        profile.traits.insert(LISTS_TRAIT.to_owned(), Value::List(lists));
-        profile.touch_traits([&LISTS_TRAIT.to_owned()], at);
-    }
-    if let Some(at) = stated_at {
-        parts::touch(&mut profile, LISTS_TRAIT, [part.as_str()], at);
-    }
-    let result = if profile == *turn.state.profile { Ok(()) } else { store_profile(turn, profile) };
+    let result = change_of_list
+        .apply(&mut profile, turn.environment.settings.format)
+        .and_then(|()| if profile == *turn.state.profile { Ok(()) } else { store_profile(turn, profile) });
     match result {
         Ok(()) => {
             let edge = if change.add { "added" } else { "removed" };

@@ -6,8 +6,12 @@ use baton_model::weekdays::Weekdays;
 use baton_rules::Expression;
 use jiff::civil::Time;
 
-/// The context field that has `count`, `items` and `key` after an enrolment leaves a digest.
+/// The context field that has `count`, `items`, `sums` and `key` after an enrolment leaves a digest.
 pub const DIGEST_FIELD: &str = "digest";
+
+/// Why a template must not add up the items of a digest, and what to do instead.
+pub const INCOMPLETE_SUM: &str = "the template adds up the items of a digest, which keeps only some of them: add \
+                                  `sum: [total]` to the digest step, and print `context.digest.sums.total`";
 
 /// Combines several of a customer's enrolments into one.
 #[derive(Debug, Clone)]
@@ -18,6 +22,8 @@ pub struct DigestStep {
     pub window: DigestWindow,
     /// The most items that are kept; all are counted.
     pub max_items: u32,
+    /// The properties of the items that are added up.
+    pub sums: Vec<String>,
     /// Which items come first, and are kept if there are too many.
     pub order: DigestOrder,
 }

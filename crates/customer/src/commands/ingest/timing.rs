@@ -30,8 +30,10 @@ pub(crate) fn resolve_timing(
     at: Timestamp,
     settings: &DecisionSettings,
 ) -> Result<EventTiming, EventRejection> {
-    // A profile keeps traits, consents and subscriptions permanently, so the history's retention does not limit them.
-    let is_state = event.kind == EventKind::Identify || crate::profile::is_statement(event);
+    // A profile keeps traits, lists, consents and subscriptions for good, so the history's retention does not limit them.
+    let is_state = event.kind == EventKind::Identify
+        || crate::profile::is_statement(event)
+        || crate::profile::lists::is_change(event, settings.format);
     let is_too_old = |then| !is_state && at.duration_since(then) > settings.history_retention;
     if event.timestamp.is_some_and(is_too_old) {
         return Err(too_old(settings));

@@ -97,7 +97,7 @@ pub(super) fn is_satisfied(
             let key = turn.enrolment(step_visit.id).and_then(|enrolment| enrolment.key.clone());
             return input.event.is_some_and(|event| {
                 let ends_wait_of_item =
-                    pattern.match_key && event.name == pattern.event && branch.on_repeat != OnRepeat::Reset;
+                    pattern.match_key && turn.is_named_by(event, pattern) && branch.on_repeat != OnRepeat::Reset;
                 if ends_wait_of_item
                     && let Some(is_last) =
                         digest_items::apply_event(turn, step_visit.journey, step_visit.id, pattern, event)

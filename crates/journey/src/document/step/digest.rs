@@ -9,9 +9,12 @@ use crate::step::digest::DigestOrder;
 /// The maximum number of items in a digest. They are stored in the enrolment's context.
 pub(crate) const ITEMS_MAX: u32 = 100;
 
+/// The most sums of a digest. Their amounts are stored with each item that an exit can remove.
+pub(crate) const SUMS_MAX: usize = 8;
+
 /// Combines several of a customer's enrolments. The first to arrive waits for the window to close, and later ones add
 /// their context to it and end with the reason `merged`. The first then continues with `context.digest.items`,
-/// `context.digest.count` and `context.digest.key`.
+/// `context.digest.count`, `context.digest.sums` and `context.digest.key`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "DigestStep")]
@@ -25,6 +28,11 @@ pub struct DigestDocument {
     #[serde(default)]
     #[schemars(range(min = 1, max = ITEMS_MAX), extend("default" = ITEMS_MAX))]
     pub max_items: Option<u32>,
+    /// Properties of the items to add up, such as `[total]`. The sums, as in `context.digest.sums.total`, include the
+    /// items that are not kept.
+    #[serde(default)]
+    #[schemars(length(max = SUMS_MAX))]
+    pub sum: Vec<String>,
     /// Which items come first, and are kept if there are too many.
     #[serde(default)]
     pub order: DigestOrder,

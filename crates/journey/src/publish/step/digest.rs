@@ -1,9 +1,10 @@
 //! Validates and compiles the `digest` step of a journey.
 
+use baton_model::format::DataFormat;
 use baton_model::weekdays::Weekdays;
 use baton_rules::RuleSite;
 
-use crate::document::step::digest::{DigestDocument, DigestWindowDocument, ITEMS_MAX};
+use crate::document::step::digest::{DigestDocument, DigestWindowDocument, ITEMS_MAX, SUMS_MAX};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
 use crate::step::digest::{DigestStep, DigestWindow};
@@ -14,14 +15,23 @@ pub(crate) fn compile(
     path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) -> Option<DigestStep> {
-    let DigestDocument { key, window, max_items, order } = document;
+    let DigestDocument { key, window, max_items, sum, order } = document;
     let max_items = max_items.unwrap_or(ITEMS_MAX);
     if !(1..=ITEMS_MAX).contains(&max_items) {
         cx.error(&path.field("max_items"), format!("invalid number of items `{max_items}`: expected 1 to {ITEMS_MAX}"));
     }
+    cx.reporter.require_format(DataFormat::EXACT_LISTS, path, &["sum"]);
+    cx.check_at_most(&path.field("sum"), sum.len(), "properties", SUMS_MAX);
+    for (index, name) in sum.iter().enumerate() {
+        let path = path.field("sum").item(index);
+        cx.check_word(&path, name);
+        if name.contains('.') {
+            cx.error(&path, format!("`{name}` is a path: write the name of a top-level property, such as `total`"));
+        }
+    }
     let key = cx.optional_expression(key.as_deref(), RuleSite::STEP, &path.field("key"));
     let window = compile_window(window, &path.field("window"), cx)?;
-    Some(DigestStep { key: key.ok()?, window, max_items, order: *order })
+    Some(DigestStep { key: key.ok()?, window, max_items, sums: sum.clone(), order: *order })
 }
 
 fn compile_window(
