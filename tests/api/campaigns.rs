@@ -2,6 +2,7 @@
 //! corrected.
 
 mod codes;
+mod corrections;
 mod forecasts;
 mod recent;
 mod references;

@@ -1,12 +1,15 @@
 //! What the reports of broadcasts added to format 10.
 
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
+use baton_model::ids::DefinitionsVersion;
+use baton_model::send::{OutboundMessage, SendAttributes};
 use baton_model::tracking::OpenedBy;
 use baton_stats::MailboxProvider::{Gmail, Gmx, Icloud, Other, Outlook, Yahoo};
 use baton_stats::{CounterKey, CounterKind, StatsScope};
 use baton_storage::records;
 
 use crate::analytics::check_statistics;
+use crate::golden::golden;
 use crate::samples::full_customer;
 use crate::section_rows::golden_without_page;
 use crate::{new_section_rows, stored};
@@ -45,4 +48,23 @@ fn opens_by_machines_match_golden_bytes() {
     let directory = tempfile::tempdir().unwrap();
     let read = records::load_customer(stored(&directory, "machine-opens-1.txt").as_ref(), known.id()).unwrap().unwrap();
     assert_eq!(*read.sections().ledger, ledger);
+}
+
+#[test]
+fn sends_with_a_corrected_template_match_golden_bytes() {
+    let (known, mut decision) = full_customer();
+    let mut ledger = known.sections().ledger.clone();
+    let sends = [ledger.pending().next().unwrap().clone(), ledger.sends().ended().iter().next().unwrap()];
+    for send in sends {
+        let kind = SendAttributes { corrected_in: Some(DefinitionsVersion(300)), ..SendAttributes::clone(&send.kind) };
+        ledger.put(OutboundMessage { kind: kind.into(), ..send });
+    }
+    let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
+    decision.sections = SectionSet::LEDGER;
+    let written = new_section_rows(&customer, &decision);
+    assert_eq!(written, golden("corrected-sends-1.txt", &written));
+    let directory = tempfile::tempdir().unwrap();
+    let read = records::load_customer(stored(&directory, "corrected-sends-1.txt").as_ref(), known.id()).unwrap();
+    assert_eq!(*read.unwrap().sections().ledger, ledger);
 }

@@ -220,6 +220,7 @@ fn ledger(has_addresses: bool) -> SendLedger {
             kind: Arc::new(SendAttributes {
                 journey: id("cart"),
                 version: VERSION,
+                corrected_in: None,
                 step: id("mail"),
                 channel: id("email"),
                 template: id("reminder"),

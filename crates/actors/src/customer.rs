@@ -434,7 +434,7 @@ fn render_input_writes(
         None
     };
     let write = |permit: &DeliveryPermit| {
-        let reads = context.ports.renderer.variables_used(permit.version, &permit.template);
+        let reads = permit.reads(|version, template| context.ports.renderer.variables_used(version, template));
         let inputs = RenderInputs::from_permit(permit, &reads, environment.library);
         records::render_inputs_write(customer, permit.send, Some(&inputs))
     };

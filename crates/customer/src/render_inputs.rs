@@ -54,6 +54,35 @@ pub struct RenderInputs {
 }
 
 impl DeliveryPermit {
+    /// Renders the message. A corrected template that fails, for example because it prints a property which the entry
+    /// event did not have yet, gives way to the template of the step's own version.
+    pub fn render<T, E>(
+        self,
+        library: &DefinitionsLibrary,
+        mut render: impl FnMut(Self) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let uncorrected = self.has_fallback(library).then(|| Self { template_version: self.version, ..self.clone() });
+        render(self).or_else(|error| uncorrected.and_then(|permit| render(permit).ok()).ok_or(error))
+    }
+
+    /// Returns what [`Self::render`] may read, given what a template reads in each version.
+    pub fn reads(&self, reads: impl Fn(DefinitionsVersion, &TemplateId) -> FieldSelection) -> FieldSelection {
+        let mut all = reads(self.template_version, &self.template);
+        if self.template_version != self.version {
+            all.merge(&reads(self.version, &self.template));
+        }
+        all
+    }
+
+    /// Whether the template was corrected, and the permit has all variables of its earlier form.
+    fn has_fallback(&self, library: &DefinitionsLibrary) -> bool {
+        let template = |version| library.load(version).ok()??.templates.get(&self.template);
+        self.template_version != self.version
+            && template(self.template_version)
+                .zip(template(self.version))
+                .is_some_and(|(new, old)| new.has_variables_of(old))
+    }
+
     /// Returns the name of a sensitive property whose value is missing, so that the recipient would see its
     /// placeholder. Inbox messages are exempt, because they are stored and always keep placeholders.
     pub fn missing_sensitive_value<'l>(
@@ -138,7 +167,7 @@ impl RenderInputs {
         let current = library.current().version;
         // If the step no longer exists, another check refuses the retry.
         let Some(current_step) = step(current) else { return true };
-        let stored = event_reads(step(failed.version), &reads(failed.version, &failed.template));
+        let stored = event_reads(step(failed.version), &reads(failed.template_version(), &failed.template));
         let mut both = event_reads(Some(current_step), &reads(current, &current_step.template));
         both.0.merge(&stored.0);
         both.1.merge(&stored.1);
@@ -184,6 +213,7 @@ impl RenderInputs {
             address: self.address,
             device: None,
             version: kind.version,
+            template_version: kind.template_version(),
             template: kind.template.clone(),
             category: kind.category,
             role: kind.role.clone(),

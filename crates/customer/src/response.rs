@@ -138,8 +138,10 @@ pub struct DeliveryPermit {
     pub address: String,
     /// For a push message, the device whose token is `address`.
     pub device: Option<Device>,
-    /// The version of the documents from which the template is taken.
+    /// The version of the documents from which the step is taken.
     pub version: DefinitionsVersion,
+    /// The version from which the template is taken. It is later if the template was corrected.
+    pub template_version: DefinitionsVersion,
     /// The template.
     pub template: TemplateId,
     /// The message's category, which determines the checks that it must pass.

@@ -23,6 +23,7 @@ pub mod broadcast;
 pub mod catalog;
 pub mod changes;
 pub mod classifier;
+mod correction;
 pub mod definitions;
 pub mod design;
 pub mod digest;

@@ -23,6 +23,7 @@ use crate::definitions::Definitions;
 use crate::journey::Journey;
 use crate::step::message::MessageStep;
 use crate::step::{JourneyStep, StepKind};
+use crate::template::Template;
 use crate::timetable::Timetable;
 
 /// The most versions that stay in memory although they were not used since the last sweep: the most recently used ones.
@@ -180,6 +181,11 @@ impl DefinitionsLibrary {
     ) -> Option<&MessageStep> {
         let (_, step) = self.version(version)?.journeys.get(journey)?.find(step)?;
         if let StepKind::Message(message) = &step.kind { Some(message) } else { None }
+    }
+
+    /// The template that a send is rendered from.
+    pub fn template(&self, send: &SendAttributes) -> Option<&Template> {
+        self.version(send.template_version())?.templates.get(&send.template)
     }
 
     /// What a send costs: the current price of its channel, and what its step adds.

@@ -48,6 +48,12 @@ impl Template {
         })
     }
 
+    /// Whether the values of its variables are enough to render `other` too.
+    pub fn has_variables_of(&self, other: &Self) -> bool {
+        let mut needed = other.variables.iter();
+        needed.all(|(name, needed)| self.variables.get(name).is_some_and(|own| own.has_same_source(needed)))
+    }
+
     /// Returns the variables that are filled from the customer's latest events.
     pub fn recent_items(&self) -> impl Iterator<Item = (&String, &RecentItems)> {
         self.variables.iter().filter_map(|(name, variable)| Some((name, variable.recent.as_deref()?)))
@@ -173,6 +179,17 @@ pub struct TemplateVariable {
 }
 
 impl TemplateVariable {
+    /// Whether every step must supply its value.
+    pub fn is_required(&self) -> bool {
+        self.default.is_none() && self.recommender.is_none() && !self.is_filled_by_baton()
+    }
+
+    /// Whether the two differ at most in their default.
+    pub(crate) fn has_same_source(&self, other: &Self) -> bool {
+        (&self.catalog, &self.recommender, &self.recent, &self.pool)
+            == (&other.catalog, &other.recommender, &other.recent, &other.pool)
+    }
+
     /// Whether a step cannot supply its value.
     pub fn is_filled_by_baton(&self) -> bool {
         self.recent.is_some() || self.pool.is_some()

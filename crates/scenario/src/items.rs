@@ -18,7 +18,7 @@ pub(crate) fn for_guard(permitted: &DeliveryPermit, library: &DefinitionsLibrary
 
 /// The items of a message.
 pub(crate) fn for_message(permitted: &DeliveryPermit, library: &DefinitionsLibrary) -> Option<EncodedFields> {
-    let set = library.version(permitted.version)?;
+    let set = library.version(permitted.template_version)?;
     let template = set.templates.get(&permitted.template)?;
     let looked_up = template.lookups().filter_map(|(name, catalog)| {
         let catalog = set.catalogs.get(catalog)?;

@@ -40,7 +40,7 @@ async fn waiting_messages_use_the_correction_or_are_listed_for_retry() {
     let forecast = shop.run("diff", &correction).await;
     assert!(forecast.contains("`customer.name` has no valid value for 1 customer, such as bob"), "{forecast}");
     let edited = sale("2026-03-02T10:00:00Z").replace("steps", "owner: mara, steps");
-    assert_eq!(message(&shop.apply(&format!("{correction}\n---\n{edited}")).await, "old_text"), "");
+    shop.apply(&format!("{correction}\n---\n{edited}")).await;
     shop.crash().await;
     assert_eq!(shop.sent_by("09T13:00").await, ["ken Old"]);
     expect_progress(&shop, "paused 1 2 0").await;
@@ -93,18 +93,14 @@ async fn a_cancelled_broadcast_restarts_only_on_purpose_and_reaches_the_rest_onc
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn other_journeys_take_a_correction_only_if_they_follow() {
+async fn other_journeys_take_a_correction_under_every_policy() {
     let shop = shop().await;
     shop.apply(&journey("pinned", "entry: {event: Pinned}")).await;
     shop.apply(&journey("following", "entry: {event: Following}, running: {policy: follow}")).await;
     shop.caller.run("event send ada Pinned").await;
     shop.caller.run("event send bob Following").await;
-    let warnings = shop.apply(&note("New")).await;
-    assert!(
-        message(&warnings, "old_text").starts_with("1 waiting message and 1 enrolment of `pinned`"),
-        "{warnings:?}"
-    );
-    assert_eq!(shop.sent_by("02T13:00").await, ["ada Old", "bob New"]);
+    shop.apply(&note("New")).await;
+    assert_eq!(shop.sent_by("02T13:00").await, ["ada New", "bob New"]);
     assert!(shop.caller.try_run("broadcast cancel pinned").await.unwrap_err().contains("is not a broadcast"));
     assert!(shop.caller.try_run("broadcast resume pined").await.unwrap_err().contains("did you mean"));
 }

@@ -138,7 +138,7 @@ impl MessageService {
         attempted_at: Option<Timestamp>,
     ) -> Result<pb::MessageContent, QueryError> {
         if permitted.lacks_items {
-            let items = self.items.resolve(permitted.version, &permitted.template, &permitted.vars).await;
+            let items = self.items.resolve(permitted.template_version, &permitted.template, &permitted.vars).await;
             permitted
                 .vars
                 .extend(items.map_err(|error| QueryError::Invalid { field: FIELD, message: error.to_string() })?);
@@ -150,13 +150,12 @@ impl MessageService {
         } else {
             // The real links would let a reader change the customer's subscriptions, or answer for them.
             let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.test_link());
-            let request = RenderRequest {
-                unsubscribe,
-                ..render_request(customer, kind, permitted, &self.definitions.newest(), |form| {
-                    self.links.test_form_link(form)
-                })
-            };
-            let rendered = self.definitions.templates().render(&request);
+            let library = self.definitions.newest();
+            let rendered = permitted.render(&library, |permitted| {
+                let request =
+                    render_request(customer, kind, permitted, &library, |form| self.links.test_form_link(form));
+                self.definitions.templates().render(&RenderRequest { unsubscribe: unsubscribe.clone(), ..request })
+            });
             rendered.map_err(|error| QueryError::Invalid { field: FIELD, message: error.to_string() })?
         };
         if let RenderedMessage::Email(email) = &mut message {

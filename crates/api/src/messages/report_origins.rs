@@ -64,7 +64,7 @@ impl MessageService {
     async fn may_have_copies(&self, send: &OutboundMessage) -> Result<bool, QueryError> {
         let kind = send.kind.clone();
         let found = self.definitions.run_blocking(move |library, _| {
-            let template = library.version(kind.version).and_then(|set| set.templates.get(&kind.template));
+            let template = library.template(&kind);
             Ok(template.is_some_and(|it| !it.content.email.cc.is_empty() || !it.content.email.bcc.is_empty()))
         });
         found.await.map_err(QueryError::internal)

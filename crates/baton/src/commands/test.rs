@@ -125,7 +125,15 @@ fn render(
     library: &DefinitionsLibrary,
 ) -> Result<ScenarioMessage, String> {
     permitted.reveal();
-    let documents = library.version(permitted.version).unwrap_or(library.current());
+    permitted.render(library, |permitted| render_template(customer, permitted, library))
+}
+
+fn render_template(
+    customer: &CustomerId,
+    permitted: DeliveryPermit,
+    library: &DefinitionsLibrary,
+) -> Result<ScenarioMessage, String> {
+    let documents = library.version(permitted.template_version).unwrap_or(library.current());
     let templates = TemplateSet::for_template(&permitted.template, &|id| template_source(documents, id));
     let kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
     let unsubscribe = permitted.topic.as_ref().map(|_| format!("{PUBLIC_URL}/unsubscribe/test"));

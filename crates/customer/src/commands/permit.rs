@@ -169,9 +169,7 @@ pub(crate) fn is_guard_false(turn: &mut Turn<'_>, send: SendId) -> bool {
 fn step_and_template<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t MessageStep, &'t Template)> {
     let kind = &turn.state.ledger.pending().find(|pending| pending.id == send)?.kind;
     let library = turn.environment.library;
-    library
-        .message_step(kind.version, &kind.journey, &kind.step)
-        .zip(library.version(kind.version)?.templates.get(&kind.template))
+    library.message_step(kind.version, &kind.journey, &kind.step).zip(library.template(kind))
 }
 
 /// Cancels one send, and not its enrolment.
@@ -247,8 +245,7 @@ fn device(turn: &mut Turn<'_>, send: &OutboundMessage) -> Option<(String, Device
 
 /// Returns whether the template needs catalog items or attachments that have not been fetched yet.
 fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
-    let template =
-        turn.environment.library.version(send.kind.version).and_then(|it| it.templates.get(&send.kind.template));
+    let template = turn.environment.library.template(&send.kind);
     template.is_some_and(|template| template.has_items() || !template.content.email.attachments.is_empty())
         && !turn.state.ledger.contents().items.contains_key(&send.id)
 }
@@ -277,8 +274,9 @@ fn assemble(
         return PermitResponse::Gone;
     };
     let provenance = addresses::provenance(turn, &send, enrolment_data);
-    let definitions = turn.environment.library.version(send.kind.version);
-    let journey = definitions.and_then(|definitions| definitions.journeys.get(&send.kind.journey)).cloned();
+    let library = turn.environment.library;
+    let journey = library.version(send.kind.version).and_then(|own| own.journeys.get(&send.kind.journey)).cloned();
+    let definitions = library.version(send.kind.template_version());
     let template = definitions.and_then(|definitions| definitions.templates.get(&send.kind.template));
     let defaults = template.map_or_default(defaults);
     let items = turn.state.ledger.contents().items.get(&id).cloned();
@@ -382,6 +380,7 @@ fn build_permit(
         address: contents.address,
         device: contents.device,
         version: kind.version,
+        template_version: kind.template_version(),
         template: kind.template.clone(),
         category: kind.category,
         role: kind.role.clone(),

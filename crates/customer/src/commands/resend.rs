@@ -192,7 +192,7 @@ pub(super) fn deleted_document(turn: &Turn<'_>, send: &OutboundMessage) -> Optio
     let earlier = turn.environment.library.version(send.kind.version)?;
     let journey = earlier.journeys.get(&send.kind.journey)?;
     let (index, step) = journey.find(&send.kind.step)?;
-    let StepKind::Message(message) = &step.kind else { return None };
+    let StepKind::Message(_) = &step.kind else { return None };
     // Without a segment, a live enrolment may also have taken the wrong branch, or missed its exit.
     let is_live = !send.is_final()
         && !turn.state.ledger.is_resend_or_retry(send.id)
@@ -204,7 +204,7 @@ pub(super) fn deleted_document(turn: &Turn<'_>, send: &OutboundMessage) -> Optio
         (is_deleted && location.path.is_within(&scope)).then_some(id)
     });
     let policy = journey.policies.iter().find(|id| !current.policies.contains_key(*id));
-    let mut lookups = earlier.templates.get(&message.template).into_iter().flat_map(Template::lookups);
+    let mut lookups = turn.environment.library.template(&send.kind).into_iter().flat_map(Template::lookups);
     let catalog = lookups.find(|(_, id)| !current.catalogs.contains_key(*id));
     let channel = Some(&send.kind.channel).filter(|id| !current.taxonomy.channels.contains_key(*id));
     (segment.map(|id| format!("Segment/{id}")))

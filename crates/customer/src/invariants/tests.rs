@@ -52,6 +52,7 @@ fn a_permit_against_an_opt_out_is_found() {
     let message = |category| SendAttributes {
         journey: "sale".parse().unwrap(),
         version: DefinitionsVersion(1),
+        corrected_in: None,
         step: "tell".parse().unwrap(),
         channel: "email".parse().unwrap(),
         template: "offer".parse().unwrap(),

@@ -115,8 +115,7 @@ impl Turn<'_> {
 
     fn has_attachments(&self, id: SendId) -> bool {
         let kind = self.state.ledger.pending().find(|send| send.id == id).map(|send| &send.kind);
-        let template =
-            kind.and_then(|kind| self.environment.library.version(kind.version)?.templates.get(&kind.template));
+        let template = kind.and_then(|kind| self.environment.library.template(kind));
         template.is_some_and(|template| !template.content.email.attachments.is_empty())
     }
 

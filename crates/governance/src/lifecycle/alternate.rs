@@ -30,6 +30,7 @@ pub(crate) fn new_send(
         kind: Arc::new(SendAttributes {
             journey: intent.journey.clone(),
             version: intent.version,
+            corrected_in: None,
             step: intent.step.clone(),
             channel: channel.clone(),
             template: message.template.clone(),

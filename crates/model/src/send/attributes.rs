@@ -11,8 +11,10 @@ use crate::text_id::{ChannelId, JourneyId, PurposeId, StepId, TemplateId, TopicI
 pub struct SendAttributes {
     /// The journey.
     pub journey: JourneyId,
-    /// The version of the published journey and templates that created the send.
+    /// The version of the documents from which the step is taken.
     pub version: DefinitionsVersion,
+    /// The later version from which the template is taken, if it was corrected.
+    pub corrected_in: Option<DefinitionsVersion>,
     /// The message step.
     pub step: StepId,
     /// The channel.
@@ -34,6 +36,11 @@ pub struct SendAttributes {
 impl SendAttributes {
     /// The role of every message whose step sets `to`, and so names a recipient other than the customer.
     pub const OTHER_RECIPIENT: &str = "to:other";
+
+    /// Returns the version of the documents from which the template is taken.
+    pub fn template_version(&self) -> DefinitionsVersion {
+        self.corrected_in.unwrap_or(self.version)
+    }
 
     /// Returns whether the message is a support agent's reply.
     pub fn is_reply(&self) -> bool {

@@ -16,6 +16,7 @@ fn send(id: u128, state: SendState) -> OutboundMessage {
     let kind = SendAttributes {
         journey: JourneyId::new("welcome").unwrap(),
         version: DefinitionsVersion(1),
+        corrected_in: None,
         step: StepId::new("hello").unwrap(),
         channel: ChannelId::new("email").unwrap(),
         template: TemplateId::new("hello").unwrap(),

@@ -80,6 +80,7 @@ fn send() -> OutboundMessage {
         kind: Arc::new(SendAttributes {
             journey: "cart".parse().unwrap(),
             version: DefinitionsVersion(1),
+            corrected_in: None,
             step: "email".parse().unwrap(),
             channel: "email".parse().unwrap(),
             template: "t".parse().unwrap(),

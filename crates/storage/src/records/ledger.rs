@@ -11,6 +11,8 @@
 //! * Version 6 adds the sends whose outcome counts as unknown.
 //! * Version 7 adds the positions of inbox messages.
 //! * Version 8 adds the sends that only machines have opened.
+//!
+//! In every version, the tag of a send's role also says whether the version of a corrected template follows.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,10 +28,13 @@ use baton_model::tracking::OpenedBy;
 use bytes::Bytes;
 use jiff::Timestamp;
 
+use self::attributes::{put_message, put_step, take_message};
 use super::layout::{
     ByteReader, InternCache, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with,
     layout_enum, layout_struct,
 };
+
+mod attributes;
 
 /// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 5;
@@ -209,21 +214,11 @@ impl Layout for OutboundMessage {
     fn put(&self, out: &mut Vec<u8>) {
         // The address hash is stored separately, by `put_version_3`.
         let Self { id, enrolment, visit, kind, decided_at, defer_base, state, engagement, went_to: _ } = self;
-        let SendAttributes { journey, version, step, channel, template, category, priority, topic, purpose, role } =
-            &**kind;
         id.put(out);
         enrolment.put(out);
-        journey.put(out);
-        version.put(out);
-        step.put(out);
+        put_step(kind, out);
         visit.put(out);
-        channel.put(out);
-        template.put(out);
-        category.put(out);
-        priority.put(out);
-        topic.put(out);
-        purpose.put(out);
-        role.put(out);
+        put_message(kind, out);
         decided_at.put(out);
         defer_base.put(out);
         state.put(out);
@@ -232,22 +227,9 @@ impl Layout for OutboundMessage {
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let (id, enrolment) = Layout::take(input)?;
-        let journey = Layout::take(input)?;
-        let version = Layout::take(input)?;
         let step = Layout::take(input)?;
         let visit = Layout::take(input)?;
-        let kind = SendAttributes {
-            journey,
-            version,
-            step,
-            channel: Layout::take(input)?,
-            template: Layout::take(input)?,
-            category: Layout::take(input)?,
-            priority: Layout::take(input)?,
-            topic: Layout::take(input)?,
-            purpose: Layout::take(input)?,
-            role: Layout::take(input)?,
-        };
+        let kind = take_message(step, input)?;
         Ok(Self {
             id,
             enrolment,
@@ -294,7 +276,6 @@ layout_enum!(SendState {
     12 => RenderError { at, reason },
 });
 layout_struct!(AttemptDeferral { reason, wake });
-layout_struct!(SendAttributes { journey, version, step, channel, template, category, priority, topic, purpose, role });
 
 impl Layout for SparseBox<MessageEngagement> {
     fn put(&self, out: &mut Vec<u8>) {

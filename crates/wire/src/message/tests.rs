@@ -17,6 +17,7 @@ fn send(state: SendState) -> OutboundMessage {
         kind: Arc::new(SendAttributes {
             journey: JourneyId::new("tips").unwrap(),
             version: DefinitionsVersion(3),
+            corrected_in: None,
             step: StepId::new("nudge").unwrap(),
             channel: ChannelId::new("push").unwrap(),
             template: TemplateId::new("tip_1").unwrap(),

@@ -30,12 +30,14 @@ pub fn render_request(
     .map(|(name, value)| (name.to_owned(), value))
     .collect();
     let mut unsubscribe_label = None;
-    if let Ok(Some(definitions)) = library.load(permit.version) {
+    if let Ok(Some(definitions)) = library.load(permit.template_version) {
         if permit.category == Category::Marketing && kind == Some(ChannelKind::Email) {
             unsubscribe_label = definitions.unsubscribe_label(&permit.template, permit.language.as_ref());
         }
         message.extend(definitions.locale_fields(&permit.zone));
-        if let Some(journey) = definitions.journeys.get(&permit.journey) {
+        if let Some(journey) =
+            library.load(permit.version).ok().flatten().and_then(|own| own.journeys.get(&permit.journey))
+        {
             let has_view = kind == Some(ChannelKind::Email)
                 && definitions.templates.get(&permit.template).is_some_and(|template| template.has_browser_view);
             message.extend(journey.message_fields(&permit.step, has_view, form_link));
@@ -44,7 +46,7 @@ pub fn render_request(
     let mut customer_fields = permit.customer;
     customer_fields.entry("id".to_owned()).or_insert_with(|| string(customer.as_str()));
     RenderRequest {
-        version: permit.version,
+        version: permit.template_version,
         template: permit.template,
         form: if kind == Some(ChannelKind::Email) { MessageFormat::Email { from: None } } else { MessageFormat::Note },
         to: permit.address,

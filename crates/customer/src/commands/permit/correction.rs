@@ -1,4 +1,5 @@
-//! A waiting message moves to the newest version of its step, so that it is rendered from a corrected template.
+//! A waiting message moves to the newest version of its step, so that it is rendered from a corrected template. If its
+//! enrolment is pinned, or the step is gone, it keeps the step and takes only the newest template.
 
 use std::sync::Arc;
 
@@ -20,19 +21,8 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     if !turn.supports(FIRST_FORMAT_WITH_CORRECTIONS) || ledger.may_have_been_sent(send) || ledger.is_resend(id) {
         return None;
     }
-    let earlier = turn.environment.library.version(send.kind.version)?;
-    let old = earlier.journeys.get(&send.kind.journey)?;
-    let new = current.journeys.get(&send.kind.journey)?;
-    let message = new.replacement_message_step(old, &send.kind.step, &send.kind.channel)?;
-    let has_same_items = old.digest == new.digest
-        && earlier.templates.get(&send.kind.template) == current.templates.get(&message.template);
-    let kind = SendAttributes {
-        version: current.version,
-        template: message.template.clone(),
-        topic: message.topic.clone(),
-        purpose: new.purpose.clone().filter(|_| send.kind.is_to_customer()),
-        ..SendAttributes::clone(&send.kind)
-    };
+    let (kind, has_same_items) =
+        with_newest_step(turn, &send.kind).or_else(|| with_newest_template(turn, &send.kind))?;
     let corrected = OutboundMessage { kind: Arc::new(kind), ..send.clone() };
     let ledger = Arc::make_mut(&mut turn.state.ledger);
     ledger.put(corrected);
@@ -40,4 +30,39 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
         ledger.clear_items(id);
     }
     Some(())
+}
+
+/// Returns the attributes in the newest version, and whether the items that were fetched are still right.
+fn with_newest_step(turn: &Turn<'_>, kind: &SendAttributes) -> Option<(SendAttributes, bool)> {
+    let library = turn.environment.library;
+    let current = &turn.current;
+    let old = library.version(kind.version)?.journeys.get(&kind.journey)?;
+    let new = current.journeys.get(&kind.journey)?;
+    let message = new.replacement_message_step(old, &kind.step, &kind.channel)?;
+    let has_same_items = old.digest == new.digest && library.template(kind) == current.templates.get(&message.template);
+    let kind = SendAttributes {
+        version: current.version,
+        corrected_in: None,
+        template: message.template.clone(),
+        topic: message.topic.clone(),
+        purpose: new.purpose.clone().filter(|_| kind.is_to_customer()),
+        ..kind.clone()
+    };
+    Some((kind, has_same_items))
+}
+
+/// Like [`with_newest_step`], for the same step with the newest template.
+fn with_newest_template(turn: &Turn<'_>, kind: &SendAttributes) -> Option<(SendAttributes, bool)> {
+    let library = turn.environment.library;
+    let current = &turn.current;
+    if !turn.supports(DataFormat::NEWEST_TEMPLATES)
+        || !current.has_corrected(library.version(kind.template_version())?, &kind.template)
+    {
+        return None;
+    }
+    let own = library.version(kind.version)?;
+    let step = library.message_step(kind.version, &kind.journey, &kind.step)?;
+    let (journey, template) = own.journeys.get(&kind.journey).zip(own.templates.get(&kind.template))?;
+    let fits = current.correction_obstacle(journey, step, template, &kind.channel).is_none();
+    fits.then(|| (SendAttributes { corrected_in: Some(current.version), ..kind.clone() }, false))
 }

@@ -318,10 +318,9 @@ fn check_template(
         return;
     };
     let given = &document.vars;
-    for name in template.variables.iter().filter(|(name, variable)| {
-        let has_value = variable.default.is_some() || variable.recommender.is_some() || variable.is_filled_by_baton();
-        !has_value && !given.contains_key(*name)
-    }) {
+    for name in
+        template.variables.iter().filter(|(name, variable)| variable.is_required() && !given.contains_key(*name))
+    {
         let message = format!(
             "the template needs the variable `{0}`: add `vars: {{{0}: ...}}`, or give the variable a default in \
              the template",

@@ -310,13 +310,26 @@ impl SimulatedSender {
         attempt: &DeliveryPermit,
         kind: ChannelKind,
     ) -> Result<Option<RenderedMessage>, Vec<String>> {
+        let library = Arc::clone(&self.snapshot.library);
+        attempt.clone().render(&library, |attempt| self.render_template(customer, attempt, kind))
+    }
+
+    fn render_template(
+        &mut self,
+        customer: &CustomerId,
+        attempt: DeliveryPermit,
+        kind: ChannelKind,
+    ) -> Result<Option<RenderedMessage>, Vec<String>> {
         let library = &self.snapshot.library;
-        let templates = self.templates.entry((attempt.version, attempt.template.clone())).or_insert_with(|| {
-            TemplateSet::for_template(&attempt.template, &|id| template_source(library.version(attempt.version)?, id))
-        });
+        let templates =
+            self.templates.entry((attempt.template_version, attempt.template.clone())).or_insert_with(|| {
+                TemplateSet::for_template(&attempt.template, &|id| {
+                    template_source(library.version(attempt.template_version)?, id)
+                })
+            });
         let request = RenderRequest {
             unsubscribe: attempt.topic.as_ref().and_then(|_| self.links.test_link()),
-            ..baton_actors::render_request(customer, Some(kind), attempt.clone(), library, |form| {
+            ..baton_actors::render_request(customer, Some(kind), attempt, library, |form| {
                 self.links.test_form_link(form)
             })
         };

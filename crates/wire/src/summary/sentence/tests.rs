@@ -48,6 +48,7 @@ fn send(state: SendState, bounced: Option<&str>) -> OutboundMessage {
     let kind = SendAttributes {
         journey: JourneyId::new("tips").unwrap(),
         version: DefinitionsVersion(1),
+        corrected_in: None,
         step: StepId::new("nudge").unwrap(),
         channel: ChannelId::new("email").unwrap(),
         template: "tip".parse().unwrap(),

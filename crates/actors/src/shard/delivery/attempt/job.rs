@@ -14,7 +14,7 @@ use baton_customer::{DeliveryPermit, HttpCall, ProviderReply};
 use baton_governance::{AttemptOutcome, destination};
 use baton_journey::definitions::Definitions;
 use baton_journey::opt_out::OptOutObstacle;
-use baton_model::ids::Epoch;
+use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::inbox::InboxMessage;
 use baton_model::money::Money;
 
@@ -88,7 +88,7 @@ impl AttemptJob {
             let (_, message) = journey.messages().find(|(step, _)| **step == permit.step)?;
             definitions.opt_out_obstacle(journey, message, &permit.channel, self.ports.links.is_configured())
         };
-        match obstacle_in(self.definitions(permit)?.as_ref())? {
+        match obstacle_in(self.definitions(permit.version)?.as_ref())? {
             // The enrolment keeps its version. Once the newest one is corrected, the email goes out without its copies.
             OptOutObstacle::Copies => {
                 let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
@@ -178,7 +178,7 @@ impl AttemptJob {
     /// Reads the items of a message and takes its codes, which are stored so that each attempt shows the same. Its
     /// attachments go into the cache, so that no provider's slot waits for their download.
     async fn prepare(&self, mut permit: DeliveryPermit) -> AttemptOutcome {
-        let items = self.ports.items.resolve(permit.version, &permit.template, &permit.vars).await;
+        let items = self.ports.items.resolve(permit.template_version, &permit.template, &permit.vars).await;
         let mut items = match items {
             Ok(items) => items,
             Err(error) => return items_error_outcome(error, &SensitiveValues::default()),
@@ -190,7 +190,7 @@ impl AttemptJob {
             Some(!definitions.templates.get(&permit.template)?.content.email.attachments.is_empty())
         };
         if self.kind == Some(ChannelKind::Email)
-            && self.definitions(&permit).as_deref().and_then(has_files) == Some(true)
+            && self.definitions(permit.template_version).as_deref().and_then(has_files) == Some(true)
         {
             let sensitive = permit.reveal();
             permit.vars.extend(items.clone());
@@ -222,9 +222,9 @@ impl AttemptJob {
         Ok(())
     }
 
-    fn definitions(&self, permit: &DeliveryPermit) -> Option<Arc<Definitions>> {
+    fn definitions(&self, version: DefinitionsVersion) -> Option<Arc<Definitions>> {
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
-        library.load(permit.version).ok()?.cloned()
+        library.load(version).ok()?.cloned()
     }
 
     /// Returns the inputs of the last checks before the provider is called, such as the suppression list.
@@ -239,7 +239,7 @@ impl AttemptJob {
         // the journey's category, topic or purpose.
         if !permit.is_to_customer()
             && let Some(journey) =
-                self.definitions(permit).as_ref().and_then(|definitions| definitions.journeys.get(journey))
+                self.definitions(permit.version).as_ref().and_then(|definitions| definitions.journeys.get(journey))
         {
             contact.category = journey.category;
             contact.topic.clone_from(&journey.topic);
@@ -279,17 +279,21 @@ impl AttemptJob {
                 permit.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
             permit.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permit.address);
             let library = Arc::clone(&ports.library.read().unwrap_or_else(PoisonError::into_inner));
-            if let Some(name) = permit
-                .missing_sensitive_value(&library, || ports.renderer.variables_used(permit.version, &permit.template))
-            {
+            if let Some(name) = permit.missing_sensitive_value(&library, || {
+                ports.renderer.variables_used(permit.template_version, &permit.template)
+            }) {
                 let detail =
                     format!("`{name}` is sensitive: only a live enrolment that its event has started can send it");
                 return Err(AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)));
             }
             let form_link = |form| ports.links.form_link(customer, send_id, form, address);
-            ports
-                .renderer
-                .render(&RenderRequest { unsubscribe, ..render_request(customer, *kind, permit, &library, form_link) })
+            permit.render(&library, |permit| {
+                let unsubscribe = unsubscribe.clone();
+                ports.renderer.render(&RenderRequest {
+                    unsubscribe,
+                    ..render_request(customer, *kind, permit, &library, form_link)
+                })
+            })
         };
         let message = match rendered {
             Ok(RenderedMessage::Note(note)) if *kind == Some(ChannelKind::Inbox) => {

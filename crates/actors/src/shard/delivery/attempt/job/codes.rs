@@ -16,7 +16,7 @@ impl AttemptJob {
         permit: &DeliveryPermit,
         items: &mut Fields,
     ) -> Result<(), AttemptOutcome> {
-        let definitions = self.definitions(permit);
+        let definitions = self.definitions(permit.template_version);
         let Some(template) = definitions.as_ref().and_then(|definitions| definitions.templates.get(&permit.template))
         else {
             return Err(AttemptOutcome::NotAttempted(provider_reason("its template is not on this node".to_owned())));
