@@ -1,15 +1,6 @@
-kind: Journey
-id: login-code
-category: transactional
-max_defer: 15m
-entry: {api: true, key: event.properties.idempotency_key}
-sensitive: [code]
-steps:
-  - id: send
-    message: {channel: email, template: login-code}
----
 kind: Template
 id: login-code
+send: {channel: email, sensitive: [code], max_defer: 15m}
 subject: Your login code
 text: Your code is {{ context.code }}.
 ---

@@ -6,7 +6,11 @@ mod corrections;
 mod forecasts;
 mod recent;
 mod references;
+mod renamed_events;
 mod reports;
+mod schedules;
+mod short_forms;
+mod staging;
 mod states;
 mod warnings;
 
@@ -77,6 +81,12 @@ impl CampaignFixture {
     async fn apply(&self, text: &str) -> Vec<pb::DocumentError> {
         let request = pb::ApplyRequest { files: files(text), ..Default::default() };
         self.node.connection().definitions().apply(request).await.unwrap().into_inner().warning_details
+    }
+
+    /// Returns why a publish of these documents is refused.
+    async fn refusal(&self, text: &str) -> String {
+        let request = pb::ApplyRequest { files: files(text), ..Default::default() };
+        self.node.connection().definitions().apply(request).await.unwrap_err().message().to_owned()
     }
 
     /// The output of a command on a file with these documents, with single spaces.

@@ -220,6 +220,7 @@ async fn the_readme_and_the_tutorials_deliver_their_messages() {
         ("docs/guides/recipient-pages.md", 1),
         ("docs/guides/message-options.md", 1),
         ("docs/guides/event-names.md", 0),
+        ("docs/guides/staging.md", 1),
         ("docs/guides/ab-test.md", 2),
         ("docs/guides/measures.md", 0),
     ];

@@ -204,7 +204,7 @@ impl Editor {
     fn yaml(&self) -> Html {
         html! {
             input type="hidden" name="view.tab" value="yaml";
-            @for file in self.draft.files.iter().filter(|file| file.name == self.document() || !self.draft.is_unmodified(file)) {
+            @for file in self.draft.files.iter().filter(|file| file.name == self.draft.file_of(self.document()) || !self.draft.is_unmodified(file)) {
                 @let form = DocumentForm { editor: self, file: file.name.clone(), tree: file.text.as_str().into() };
                 section.sheet.fields {
                     (form.text_area(FieldCodec::Yaml, "", &file.name))

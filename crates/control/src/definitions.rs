@@ -311,7 +311,7 @@ impl DefinitionStore {
         changes: &[DocumentFile],
     ) -> Result<Arc<Definitions>, DefinitionsError> {
         let version = version.unwrap_or_else(|| self.version());
-        let request = ApplyRequest { sources: changes.to_vec(), ..ApplyRequest::default() };
+        let request = ApplyRequest { sources: changes.to_vec(), is_preview: true, ..ApplyRequest::default() };
         Ok(self.check(version, &request).await?.compiled.definitions)
     }
 

@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use baton_governance::{OutboxChange, Provenance, SendIntent};
 use baton_journey::definitions::Definitions;
-use baton_journey::journey::{Journey, OnDuplicateKey};
+use baton_journey::journey::{EventPattern, Journey, OnDuplicateKey};
 use baton_model::decision::DecisionCause;
 use baton_model::event::EventWarning;
 use baton_model::format::DataFormat;
-use baton_model::history::InputNumber;
+use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::Reason;
 use baton_model::text_id::{CustomerId, SegmentId};
@@ -148,6 +148,12 @@ impl Turn<'_> {
     /// Returns [`Journey::runs_for_each_event`] in the cluster's data format.
     pub fn runs_for_each_event(&self, journey: &Journey) -> bool {
         journey.runs_for_each_event(self.environment.settings.format)
+    }
+
+    /// Whether an event has the name that a pattern looks for, or an alias of it.
+    #[inline]
+    pub fn is_named_by(&self, event: &StoredEvent, pattern: &EventPattern) -> bool {
+        self.current.aliases.are_same(&pattern.event, &event.name)
     }
 
     /// Returns the journey in the enrolment's version, or `None` if that is no longer available.

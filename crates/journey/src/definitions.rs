@@ -10,18 +10,19 @@ use baton_learning::engagement::{self, EngagementFit};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{
-    CatalogId, ClassifierId, FitId, JourneyId, MeasureId, RecommenderId, ScoreId, SegmentId, SourceId, SyncId,
-    TemplateId, TopicId,
+    CatalogId, ClassifierId, FitId, JourneyId, MeasureId, PurposeId, RecommenderId, ScoreId, SegmentId, SourceId,
+    SyncId, TemplateId, TopicId,
 };
 use baton_model::value::Value;
 use baton_rules::EventSelectors;
 use jiff::tz::TimeZone;
 
 use crate::affected_customers::AffectedCustomers;
+use crate::aliases::EventAliases;
 use crate::broadcast::BroadcastIntervention;
 use crate::catalog::Catalog;
 use crate::classifier::ClassifierDefinition;
-use crate::document::DocumentKind;
+use crate::document::{DocumentKind, ONLY_ID};
 use crate::index::DependencyIndex;
 use crate::journey::{EntryTrigger, Journey, RunningPolicy};
 use crate::measure::EventMeasure;
@@ -44,6 +45,14 @@ pub struct Definitions {
     pub documents: BTreeSet<DocumentKey>,
     /// The display names of documents, by kind and id.
     pub names: BTreeMap<(DocumentKind, String), String>,
+    /// The documents that [short forms](crate::short_forms) stand for, each with the one that has its short form.
+    pub owners: BTreeMap<DocumentKey, DocumentKey>,
+    /// The new names of renamed events.
+    pub aliases: Arc<EventAliases>,
+    /// The text that is inserted into other documents, by name.
+    pub(crate) values: Option<Arc<BTreeMap<String, String>>>,
+    /// The purposes that topics name.
+    pub(crate) topic_purposes: BTreeMap<TopicId, PurposeId>,
     /// Journeys by id.
     pub journeys: BTreeMap<JourneyId, Arc<Journey>>,
     /// Segments in the order in which they are computed: each after those its rule names.
@@ -140,6 +149,10 @@ impl Definitions {
             version: DefinitionsVersion(0),
             documents: BTreeSet::new(),
             names: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            aliases: Arc::default(),
+            values: None,
+            topic_purposes: BTreeMap::new(),
             journeys: BTreeMap::new(),
             segments: Vec::new(),
             policies: Policies::new(),
@@ -263,11 +276,14 @@ impl Definitions {
             DocumentKind::Classifier => keys(&self.classifiers),
             DocumentKind::Recommender => keys(&self.recommenders),
             DocumentKind::Segment => Box::new(self.segments.iter().map(|segment| segment.id.as_str())),
-            DocumentKind::Revenue => Box::new(self.revenue.iter().map(|_| "default")),
-            DocumentKind::Brand => Box::new(self.brand.name.iter().map(|_| "default")),
-            DocumentKind::Source | DocumentKind::Measure | DocumentKind::Sync | DocumentKind::Fit => {
-                Box::new(std::iter::empty())
-            }
+            DocumentKind::Revenue => Box::new(self.revenue.iter().map(|_| ONLY_ID)),
+            DocumentKind::Brand => Box::new(self.brand.name.iter().map(|_| ONLY_ID)),
+            DocumentKind::Values => Box::new(self.values.iter().map(|_| ONLY_ID)),
+            DocumentKind::Source
+            | DocumentKind::Measure
+            | DocumentKind::Sync
+            | DocumentKind::EventAliases
+            | DocumentKind::Fit => Box::new(std::iter::empty()),
         }
     }
 
@@ -277,12 +293,17 @@ impl Definitions {
         self.documents.remove(&name);
         self.references.remove(&name);
         self.names.remove(&name);
+        self.owners.retain(|_, owner| *owner != name);
         match kind {
             DocumentKind::Journey => drop(self.journeys.remove(id)),
             DocumentKind::Segment => self.segments.retain(|segment| segment.id.as_str() != id),
             DocumentKind::Policy => drop(self.policies.remove(id)),
             DocumentKind::Template => drop(self.templates.remove(id)),
-            DocumentKind::Topic => drop((self.taxonomy.topics.remove(id), self.topic_texts.remove(id))),
+            DocumentKind::Topic => {
+                self.taxonomy.topics.remove(id);
+                self.topic_texts.remove(id);
+                self.topic_purposes.remove(id);
+            }
             DocumentKind::Purpose => drop(self.taxonomy.purposes.remove(id)),
             DocumentKind::Channel => drop(self.taxonomy.channels.remove(id)),
             DocumentKind::Source => drop(self.event_sources.remove(id)),
@@ -294,6 +315,8 @@ impl Definitions {
             DocumentKind::Revenue => self.revenue = None,
             DocumentKind::Brand => self.brand = Arc::default(),
             DocumentKind::Sync => drop(self.syncs.remove(id)),
+            DocumentKind::EventAliases => self.aliases = Arc::default(),
+            DocumentKind::Values => self.values = None,
             DocumentKind::Fit => drop(self.fits.remove(id)),
         }
     }

@@ -19,6 +19,7 @@ pub mod catalog;
 pub mod channel;
 pub mod classifier;
 pub mod clock_time;
+pub mod event_aliases;
 pub mod goal;
 pub mod journey;
 pub mod local_date_time;
@@ -34,11 +35,13 @@ mod string_position;
 pub mod sync;
 pub mod template;
 pub mod topic;
+pub mod values;
 
 use brand::BrandDocument;
 use catalog::CatalogDocument;
 use channel::ChannelDocument;
 use classifier::ClassifierDocument;
+use event_aliases::EventAliasesDocument;
 use journey::JourneyDocument;
 use measure::MeasureDocument;
 use purpose::PurposeDocument;
@@ -49,8 +52,12 @@ use segment::SegmentDocument;
 use sync::SyncDocument;
 use template::TemplateDocument;
 use topic::TopicDocument;
+use values::ValuesDocument;
 
 pub use baton_model::document_kind::DocumentKind;
+
+/// The id of each kind of document that a cluster has only once.
+pub(crate) const ONLY_ID: &str = "default";
 
 /// The maximum size of names, reasons and roles, which are copied into stored records.
 pub(crate) const WORD_BYTES_MAX: usize = 256;
@@ -67,8 +74,21 @@ pub struct Document {
     pub kind: DocumentKind,
     /// The id, unique among its kind.
     pub id: String,
+    /// Set if it comes from a [short form](crate::short_forms) of another document in the same request.
+    pub part_of: Option<Box<PartOrigin>>,
+    /// The documents that its short forms stand for.
+    pub(crate) parts: Vec<DocumentKey>,
     pub(crate) tree: YamlNode,
     pub(crate) body: DocumentBody,
+}
+
+/// The document whose short form stands for another one.
+#[derive(Debug, Clone)]
+pub struct PartOrigin {
+    /// Its kind and id.
+    pub owner: DocumentKey,
+    /// Its text, to which the positions of the part refer.
+    pub(crate) source: SourceText,
 }
 
 impl Document {
@@ -118,6 +138,8 @@ pub(crate) enum DocumentBody {
     Brand(Box<BrandDocument>),
     Sync(Box<SyncDocument>),
     Revenue(Box<RevenueDocument>),
+    EventAliases(EventAliasesDocument),
+    Values(ValuesDocument),
     Fit(Box<Fit>),
 }
 

@@ -17,6 +17,7 @@
 //! depend on an async runtime, a clock, randomness or I/O.
 
 pub mod affected_customers;
+pub mod aliases;
 pub mod annual_day;
 pub mod binding;
 pub mod broadcast;
@@ -53,6 +54,7 @@ pub mod schema;
 pub mod score;
 pub mod segment;
 mod selectors;
+pub mod short_forms;
 pub mod step;
 pub mod suggestions;
 pub mod sync;

@@ -4,14 +4,16 @@ use baton_governance::PolicyDocument;
 use baton_model::diagnostic::DiagnosticCode;
 use serde::de::DeserializeOwned;
 
+use crate::digest::DocumentDigest;
 use crate::document::journey::JourneyDocument;
 use crate::document::step::{StepDocument, TYPE_KEYS};
-use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::document::{Document, DocumentBody, DocumentKind, PartOrigin};
 use crate::error::{DocumentError, DocumentErrors, DocumentReporter};
+use crate::short_forms::{self, DocumentPart};
 use crate::text::deserializer::{DeserializeError, FieldMismatch, read_fields};
 use crate::text::node::{YamlNode, YamlValue};
 use crate::text::path::DocumentPath;
-use crate::text::{SourcePosition, SourceText, yaml};
+use crate::text::{SourcePosition, SourceText, edit, yaml};
 use size::ExpandedSize;
 
 mod size;
@@ -23,6 +25,14 @@ const RESERVED_KINDS: [&str; 1] = ["Proposal"];
 /// documents, up to 100.
 pub fn parse(source: &SourceText) -> Result<Vec<Document>, Vec<DocumentError>> {
     parse_within(std::slice::from_ref(source), None)
+}
+
+/// Parses a published document. The documents that its short forms stand for are left out, because they are stored
+/// separately.
+pub fn parse_published(source: &SourceText) -> Result<Vec<Document>, Vec<DocumentError>> {
+    let mut documents = parse(source)?;
+    documents.retain(|document| document.part_of.is_none());
+    Ok(documents)
 }
 
 /// Parses the files of a request like [`parse`], but rejects them if compiling them would take too much memory.
@@ -58,7 +68,7 @@ fn parse_within(sources: &[SourceText], mut size: Option<ExpandedSize>) -> Resul
                 errors.push(file_error(&text, tree.at, message));
                 return errors.finish(documents);
             }
-            documents.extend(parse_document(&text, tree, &mut errors));
+            documents.extend(parse_with_parts(&text, tree, &mut errors).into_iter().flatten());
         }
     }
     errors.finish(documents)
@@ -69,13 +79,45 @@ fn file_error(source: &SourceText, at: SourcePosition, message: String) -> Docum
     DocumentError { code: DiagnosticCode::Syntax, file: source.name.clone(), at, path: DocumentPath::root(), message }
 }
 
-/// Parses one document. Returns `None` if it is malformed.
-fn parse_document(source: &SourceText, tree: YamlNode, errors: &mut DocumentErrors) -> Option<Document> {
+/// Parses one document, followed by those that its short forms stand for. Returns `None` if it is malformed.
+fn parse_with_parts(source: &SourceText, mut tree: YamlNode, errors: &mut DocumentErrors) -> Option<Vec<Document>> {
+    let parts = short_forms::expand(&mut tree);
+    let mut owner = parse_document(source, tree, errors)?;
+    let mut documents: Vec<_> = parts.into_iter().filter_map(|part| parse_part(&owner, part, errors)).collect();
+    owner.parts = documents.iter().map(Document::name).collect();
+    documents.insert(0, owner);
+    Some(documents)
+}
+
+/// Parses a part, and gives it the text under which it is stored.
+fn parse_part(owner: &Document, part: DocumentPart, errors: &mut DocumentErrors) -> Option<Document> {
+    let DocumentPart { path, tree } = part;
+    let text = edit::new_document(&tree).into();
+    let source = SourceText { name: owner.source.name.clone(), first_line: tree.at.line, text };
+    let document = parse_document(&source, tree, errors)?;
+    // A node that cannot read a stored document does not start.
+    let stored = yaml::parse(&source).ok();
+    let stored = stored.and_then(|tree| parse_document(&source, tree, &mut DocumentErrors::default()));
+    let digest = |document: &Document| DocumentDigest::from_nodes([&document.tree]);
+    let obstacle = if document.tree.get("send").is_some() {
+        "a template inside a step cannot have `send`: move it to a `Template` document"
+    } else if stored.is_none_or(|stored| digest(&stored) != digest(&document)) {
+        "this cannot be written as a short form: move it to a document of its own"
+    } else {
+        let origin = PartOrigin { owner: owner.name(), source: owner.source.clone() };
+        return Some(Document { part_of: Some(Box::new(origin)), ..document });
+    };
+    errors.push(owner.diagnostic(DiagnosticCode::InvalidField, &path, obstacle));
+    None
+}
+
+/// Parses one document without short forms. Returns `None` if it is malformed.
+pub(crate) fn parse_document(source: &SourceText, tree: YamlNode, errors: &mut DocumentErrors) -> Option<Document> {
     let mut reporter = DocumentReporter { file: &source.name, tree: &tree, errors };
     let kind = parse_kind(&tree, &mut reporter)?;
     let body = parse_body(kind, &tree.without(&["kind"]), &mut reporter)?;
     let id = tree.get("id").and_then(YamlNode::as_str).unwrap_or_default().to_owned();
-    Some(Document { source: source.clone(), kind, id, tree, body })
+    Some(Document { source: source.clone(), kind, id, part_of: None, parts: Vec::new(), tree, body })
 }
 
 /// Parses the `kind` field.
@@ -133,6 +175,8 @@ fn parse_body(kind: DocumentKind, tree: &YamlNode, reporter: &mut DocumentReport
         DocumentKind::Brand => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Brand),
         DocumentKind::Revenue => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Revenue),
         DocumentKind::Sync => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Sync),
+        DocumentKind::EventAliases => deserialize_map(tree, &root, reporter).map(DocumentBody::EventAliases),
+        DocumentKind::Values => deserialize_map(tree, &root, reporter).map(DocumentBody::Values),
         DocumentKind::Fit => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Fit),
     }
 }

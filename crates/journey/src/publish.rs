@@ -10,7 +10,7 @@ use baton_governance::Policies;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
 use baton_model::span::CalendarSpan;
-use baton_model::text_id::{JourneyId, TemplateId};
+use baton_model::text_id::{JourneyId, PurposeId, TemplateId, TopicId};
 use baton_rules::RuleNames;
 
 use crate::definitions::Definitions;
@@ -42,13 +42,18 @@ mod measures;
 mod migrations;
 mod models;
 mod names;
+mod parts;
 mod pattern;
+mod purposes;
 mod refusals;
+mod renamed_events;
 mod requirements;
 mod revenue;
+mod schedules;
 mod scores;
 mod segments;
 mod step;
+mod substitution;
 mod syncs;
 mod taxonomy;
 mod template;
@@ -67,8 +72,11 @@ pub use document_limits::check_live_documents;
 pub use due_date::check_dates;
 pub use links::check_links;
 pub use migrations::check_migrations;
+pub use parts::abandoned_parts;
 pub use refusals::{check_refusals, stored_refusals};
+pub use renamed_events::{late_alias_warnings, unnamed_event_warnings};
 pub use requirements::check_format;
+pub use schedules::{check_schedules, next_dates};
 pub use topic_texts::TopicTexts;
 pub use unknown_names::unseen_names;
 pub use warnings::likely_mistakes;
@@ -97,6 +105,7 @@ pub fn publish_onto(
     }
     document_limits::check_total(&set, documents)?;
     let mut errors = DocumentErrors::default();
+    let documents = &*substitution::apply(documents, &mut set, &mut errors);
     check_ids(documents, &mut errors);
     charter::check(documents, &mut errors);
     journey::check_sensitive_keys(documents, &mut errors);
@@ -111,7 +120,8 @@ pub fn publish_onto(
 /// `removed` names the documents that differ, and `documents` has their forms in the new version. Only these are
 /// compiled and checked. Compiled rules contain the channels that they name: if a channel differs, so do all journeys,
 /// segments, policies, measures and scores. Segments also contain the scores that they read, scores the points of their
-/// fits, goals the definition of revenue, and templates the brand.
+/// fits, goals the definition of revenue, journeys the purposes of their topics, and templates the brand. Any document
+/// can contain values and aliases of events.
 pub fn revise(
     base: &Definitions,
     version: DefinitionsVersion,
@@ -123,7 +133,8 @@ pub fn revise(
         set.remove(*kind, id);
     }
     let mut errors = DocumentErrors::default();
-    let set = compile(set, documents, &mut errors);
+    let documents = substitution::apply(documents, &mut set, &mut errors);
+    let set = compile(set, &documents, &mut errors);
     errors.finish(set)
 }
 
@@ -132,6 +143,8 @@ fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentEr
     let all = DocumentIds::collect(&set, documents);
     set.documents.extend(documents.iter().map(Document::name));
     taxonomy::compile(documents, &mut set.taxonomy, errors);
+    parts::compile(documents, &mut set, errors);
+    purposes::compile(documents, &mut set, errors);
     set.topic_texts.extend(topic_texts::compile(documents, errors));
     for brand in documents.iter().filter_map(|document| brand::compile(document, &set.taxonomy, errors)) {
         set.brand = Arc::new(brand);
@@ -151,6 +164,7 @@ fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentEr
         api_journeys: &all.api_journeys,
         policies: &all.policies,
         templates: &set.templates,
+        topic_purposes: &set.topic_purposes,
         revenue,
     };
     set.fits.extend(documents.iter().filter_map(Document::fit).map(|fit| (fit.id.clone(), Arc::new(fit.clone()))));
@@ -177,6 +191,7 @@ pub(crate) struct ReferenceTargets<'a> {
     api_journeys: &'a BTreeSet<JourneyId>,
     policies: &'a BTreeSet<baton_model::text_id::PolicyId>,
     templates: &'a BTreeMap<TemplateId, Template>,
+    topic_purposes: &'a BTreeMap<TopicId, PurposeId>,
     revenue: Option<&'a Arc<Revenue>>,
 }
 
@@ -239,7 +254,9 @@ fn compile_journeys(
     let mut journeys = Vec::new();
     for document in documents {
         if let DocumentBody::Journey(body) = &document.body {
-            let mut cx = CompileContext::new(shared, body, reporter(document, errors));
+            let mut reporter = reporter(document, errors);
+            let body = &*purposes::with_purpose_of_topic(body, shared.topic_purposes, &mut reporter);
+            let mut cx = CompileContext::new(shared, body, reporter);
             let digest = DocumentDigest::from_documents(std::slice::from_ref(document));
             if let Some(journey) = journey::compile(body, &mut cx) {
                 let designs = ExperimentDesigns::new(&document.tree, &journey, shared.names.taxonomy);

@@ -6,10 +6,11 @@
 
 use baton_governance::PolicyDocument;
 use baton_learning::Fit;
+use baton_model::text_id::TemplateId;
 use baton_source::SourceDocument;
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
-use schemars::{Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
 use crate::document::DocumentKind;
@@ -17,6 +18,7 @@ use crate::document::brand::BrandDocument;
 use crate::document::catalog::CatalogDocument;
 use crate::document::channel::ChannelDocument;
 use crate::document::classifier::ClassifierDocument;
+use crate::document::event_aliases::EventAliasesDocument;
 use crate::document::journey::JourneyDocument;
 use crate::document::measure::MeasureDocument;
 use crate::document::purpose::PurposeDocument;
@@ -28,6 +30,7 @@ use crate::document::step::TYPE_KEYS;
 use crate::document::sync::SyncDocument;
 use crate::document::template::TemplateDocument;
 use crate::document::topic::TopicDocument;
+use crate::document::values::ValuesDocument;
 
 const KIND_DESCRIPTION: &str = "The kind of document.";
 
@@ -73,6 +76,8 @@ fn define(kind: DocumentKind, generator: &mut SchemaGenerator) -> Schema {
         DocumentKind::Revenue => generator.subschema_for::<RevenueDocument>(),
         DocumentKind::Sync => generator.subschema_for::<SyncDocument>(),
         DocumentKind::Recommender => generator.subschema_for::<RecommenderDocument>(),
+        DocumentKind::EventAliases => generator.subschema_for::<EventAliasesDocument>(),
+        DocumentKind::Values => generator.subschema_for::<ValuesDocument>(),
         DocumentKind::Fit => generator.subschema_for::<Fit>(),
     };
     // The parser reads `kind` itself, so the document types do not have that field.
@@ -82,6 +87,18 @@ fn define(kind: DocumentKind, generator: &mut SchemaGenerator) -> Schema {
         required.insert(0, "kind".into());
     }
     reference
+}
+
+/// The schema of a step's `template`: an id, or the fields of a `Template` document.
+pub(crate) fn id_or_template(generator: &mut SchemaGenerator) -> Schema {
+    let mut inline = TemplateDocument::json_schema(generator);
+    inline.remove("required");
+    inline.remove("description");
+    inline.insert("title".to_owned(), "the fields of a template".into());
+    if let Some(Value::Object(fields)) = inline.get_mut("properties") {
+        fields.remove("send");
+    }
+    json_schema!({"anyOf": [generator.subschema_for::<TemplateId>(), inline]})
 }
 
 /// Requires a step to have exactly one of the fields that determine its type, with a value.

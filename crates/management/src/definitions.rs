@@ -183,9 +183,12 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let definitions = names.iter().filter_map(|name| views.remove(name)).map(bare).collect();
             let mut page = pb::ListDefinitionsResponse { definitions, next_page_token };
             for document in &mut page.definitions {
-                let name = DocumentKind::from_name(&document.kind)
-                    .and_then(|kind| library.current().names.get(&(kind, document.id.clone())));
-                document.name = name.cloned().unwrap_or_default();
+                let Some(key) = DocumentKind::from_name(&document.kind).map(|kind| (kind, document.id.clone())) else {
+                    continue;
+                };
+                document.name = library.current().names.get(&key).cloned().unwrap_or_default();
+                document.part_of =
+                    library.current().owners.get(&key).map_or_default(|(kind, id)| format!("{kind}/{id}"));
             }
             Ok(page)
         })

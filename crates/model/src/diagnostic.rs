@@ -39,8 +39,10 @@ pub enum DiagnosticCode {
     UnfittedScore,
     /// The change affects journeys that are not changed themselves.
     AffectsOthers,
-    /// Waiting messages or enrolled customers keep the earlier text.
-    OldText,
+    /// Enrolments or stored events have a name of an event that the documents do not use.
+    EventRenamed,
+    /// The next dates of a schedule, for its author to check.
+    NextDates,
     /// Items, list members or learned weights are removed.
     DataRemoved,
     /// Publishing starts a broadcast immediately.
@@ -78,7 +80,8 @@ impl DiagnosticCode {
             Self::VerdictRestarts => "verdict_restarts",
             Self::UnfittedScore => "unfitted_score",
             Self::AffectsOthers => "affects_others",
-            Self::OldText => "old_text",
+            Self::EventRenamed => "event_renamed",
+            Self::NextDates => "next_dates",
             Self::DataRemoved => "data_removed",
             Self::BroadcastStarts => "broadcast_starts",
             Self::BroadcastBegun => "broadcast_begun",

@@ -37,13 +37,17 @@ pub enum DocumentKind {
     Sync,
     /// What counts as revenue.
     Revenue,
+    /// The new names of renamed events.
+    EventAliases,
+    /// Text that differs between clusters, such as the shop's address.
+    Values,
     /// The parameters that Baton has learned for a model.
     Fit,
 }
 
 impl DocumentKind {
     /// Every kind.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 19] = [
         Self::Journey,
         Self::Segment,
         Self::Policy,
@@ -60,6 +64,8 @@ impl DocumentKind {
         Self::Brand,
         Self::Sync,
         Self::Revenue,
+        Self::EventAliases,
+        Self::Values,
         Self::Fit,
     ];
 
@@ -82,6 +88,8 @@ impl DocumentKind {
             Self::Brand => "Brand",
             Self::Sync => "Sync",
             Self::Revenue => "Revenue",
+            Self::EventAliases => "EventAliases",
+            Self::Values => "Values",
             Self::Fit => "Fit",
         }
     }

@@ -1,6 +1,7 @@
 //! The references of a rule, with their paths. [`RuleReads`](crate::RuleReads) is the coarser summary that decisions
 //! use.
 
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::document_kind::DocumentKind;
 use baton_model::format::DataFormat;
 use baton_model::send::MessageStatus;
@@ -44,6 +45,10 @@ pub enum ReferenceTarget {
     },
     /// A feature that nodes know from this data format on.
     Format(DataFormat),
+    /// The total of the list in a variable of a message.
+    SumOfVariable(String),
+    /// Something in the text of a template that a publish refuses, with the reason.
+    Refusal(DiagnosticCode, String),
 }
 
 /// A compiled rule or expression.

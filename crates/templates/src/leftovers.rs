@@ -1,5 +1,5 @@
-//! Finds likely mistakes in a template: placeholder links and foreign merge tags, left over from a starter template or
-//! from another product, and an email that is too long for Gmail.
+//! Finds mistakes in a template: placeholder links and foreign merge tags, left over from a starter template or from
+//! another product, and an email that is too long for Gmail.
 
 use baton_journey::references::DocumentLocation;
 use baton_model::diagnostic::DiagnosticCode;
@@ -11,7 +11,10 @@ use crate::part::MessagePart;
 use crate::set::TemplateSet;
 
 /// Hosts that lead to no real page. RFC 2606 reserves them.
-const PLACEHOLDER_HOSTS: [&str; 4] = [".example.com", ".example.net", ".example.org", ".localhost"];
+const PLACEHOLDER_HOSTS: [&str; 3] = [".example.com", ".example.net", ".example.org"];
+
+/// A host that is right only on a developer's machine.
+const LOCAL_HOST: &str = ".localhost";
 
 const EMPTY_LINKS: [&str; 5] = ["href=\"\"", "href=''", "href=\"#\"", "href='#'", "src=\"\""];
 
@@ -43,9 +46,9 @@ impl TemplateSet {
                 );
                 warnings.push((part.location(0), DiagnosticCode::LikelyMistake, message));
             }
-            for (byte, link) in placeholder_links(part.source()).take(ERRORS_MAX) {
-                let message = format!("`{link}` is a placeholder: enter the real address, or remove the link or image");
-                warnings.push((part.location(byte), DiagnosticCode::PlaceholderLink, message));
+            for (byte, host) in hosts(part.source(), &[LOCAL_HOST]).take(ERRORS_MAX) {
+                let message = format!("`{host}` leads to the recipient's own machine: enter a public address");
+                warnings.push((part.location(byte), DiagnosticCode::LikelyMistake, message));
             }
             for (byte, message) in crate::unlocalised::find(part).into_iter().take(ERRORS_MAX) {
                 warnings.push((part.location(byte), DiagnosticCode::LikelyMistake, message.to_owned()));
@@ -79,17 +82,42 @@ impl TemplateSet {
     }
 }
 
+/// Returns the placeholder links of a part, each with the reason for refusing it.
+pub(crate) fn refused_links(part: TemplatePart<'_>) -> impl Iterator<Item = (usize, String)> {
+    placeholder_links(part.source()).take(ERRORS_MAX).map(|(byte, link)| {
+        let message = format!(
+            "`{link}` is a placeholder: enter the real address, or remove the link or image. To send it as it is, put \
+             it between `{{% raw %}}` and `{{% endraw %}}`"
+        );
+        (byte, message)
+    })
+}
+
+/// Returns the links that lead nowhere, except for those in a comment or a `raw` block.
 fn placeholder_links(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let hosts = text.match_indices("://").filter_map(|(byte, separator)| {
+    let switch = |(byte, opening): (usize, &str)| {
+        let tag = text[byte + opening.len()..].trim_start_matches('-').trim_start();
+        let name = tag.split(|sign: char| !sign.is_ascii_alphabetic()).next()?;
+        ["raw", "comment"].contains(&name.trim_start_matches("end")).then(|| (byte, !name.starts_with("end")))
+    };
+    let switches: Vec<_> = text.match_indices("{%").filter_map(switch).collect();
+    let is_exempt =
+        move |byte| switches[..switches.partition_point(|(at, _)| *at < byte)].last().is_some_and(|it| it.1);
+    let empty = EMPTY_LINKS.into_iter().flat_map(|link| text.match_indices(link));
+    hosts(text, &PLACEHOLDER_HOSTS).chain(empty).filter(move |(byte, _)| !is_exempt(*byte))
+}
+
+/// Returns the hosts of URLs that are in one of these domains.
+fn hosts<'t>(text: &'t str, domains: &'static [&str]) -> impl Iterator<Item = (usize, &'t str)> {
+    text.match_indices("://").filter_map(|(byte, separator)| {
         let start = byte + separator.len();
         let host = text[start..]
             .split(|sign: char| !sign.is_alphanumeric() && !".-".contains(sign))
             .next()?
             .trim_end_matches('.');
         let dotted = format!(".{}", host.to_lowercase());
-        PLACEHOLDER_HOSTS.iter().any(|domain| dotted.ends_with(domain)).then_some((start, host))
-    });
-    hosts.chain(EMPTY_LINKS.into_iter().flat_map(|link| text.match_indices(link)))
+        domains.iter().any(|domain| dotted.ends_with(domain)).then_some((start, host))
+    })
 }
 
 fn merge_tags(text: &str) -> impl Iterator<Item = (usize, &str)> {
@@ -119,6 +147,7 @@ mod tests {
         };
         check("See https://WWW.example.com. Or <a href='#'>", &["WWW.example.com", "href='#'"]);
         check("https://example.com.shop.test/ me@example.com <a href='#top'>", &[]);
+        check("{% raw %}https://example.com{%- endraw %} https://example.org", &["example.org"]);
         check(
             "Grüße *|FNAME|*, %%first_name%% %recipient.name% {$name}",
             &["*|FNAME|*", "%%first_name%%", "%recipient.name%", "{$name}"],

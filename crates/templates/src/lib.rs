@@ -42,6 +42,7 @@ mod references;
 mod render;
 mod set;
 mod sharing;
+mod sums;
 mod syntax;
 mod tracking;
 mod unlocalised;

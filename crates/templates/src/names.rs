@@ -76,6 +76,9 @@ fn check_path(
     if !ROOTS.contains(&root) {
         let known: Vec<&str> = ROOTS.into_iter().chain(assigned.iter().copied()).collect();
         let instead = match closest_name(root, &known) {
+            _ if root == "values" => {
+                "publish a `Values` document, and write exactly `{{ values.NAME }}`, without filters".to_owned()
+            }
             Some(meant) => format!("did you mean `{meant}`?"),
             None => format!("expected one of {}", ROOTS.join(", ")),
         };

@@ -1,12 +1,14 @@
-//! Collects the traits, event properties and other templates that templates refer to.
+//! Collects the traits, event properties and other templates that templates refer to, and what a publish must refuse.
 
 use baton_journey::document::DocumentKind;
 use baton_journey::references::{DocumentReferences, ReferenceTarget};
+use baton_model::diagnostic::DiagnosticCode;
 
 use crate::names::BUILT_IN_FIELDS;
 use crate::set::TemplateSet;
-use crate::syntax::expression::{LiquidPath, PathStep};
+use crate::syntax::expression::LiquidPath;
 use crate::syntax::walk::{SyntaxItem, walk};
+use crate::{leftovers, sums};
 
 impl TemplateSet {
     /// Adds the first use of each name in each template.
@@ -14,34 +16,31 @@ impl TemplateSet {
         for template in self.templates.values().flatten() {
             let mut known = Vec::new();
             for part in template.all_parts() {
-                walk(&part.compiled.body, &mut |seen| {
-                    let found = match seen {
-                        SyntaxItem::Path(path) => referent(path).map(|referent| (path.at, referent)),
-                        SyntaxItem::Render(render) => Some((
-                            render.at,
-                            ReferenceTarget::Document(DocumentKind::Template, render.template.to_string()),
-                        )),
-                        _ => None,
-                    };
-                    if let Some((byte, referent)) = found.filter(|(_, referent)| !known.contains(referent)) {
-                        known.push(referent.clone());
-                        references.add(
-                            (DocumentKind::Template, part.template.id.to_string()),
-                            part.location(byte),
-                            referent,
-                        );
+                let mut found = sums::find(&part.compiled.body);
+                let refusal = |(byte, why)| (byte, ReferenceTarget::Refusal(DiagnosticCode::PlaceholderLink, why));
+                found.extend(leftovers::refused_links(part).map(refusal));
+                walk(&part.compiled.body, &mut |seen| match seen {
+                    SyntaxItem::Path(path) => found.extend(referent(path).map(|referent| (path.at, referent))),
+                    SyntaxItem::Render(render) => {
+                        let template = render.template.to_string();
+                        found.push((render.at, ReferenceTarget::Document(DocumentKind::Template, template)));
                     }
+                    _ => {}
                 });
+                for (byte, referent) in found {
+                    if !known.contains(&referent) {
+                        known.push(referent.clone());
+                        let name = (DocumentKind::Template, part.template.id.to_string());
+                        references.add(name, part.location(byte), referent);
+                    }
+                }
             }
         }
     }
 }
 
 pub(crate) fn referent(path: &LiquidPath) -> Option<ReferenceTarget> {
-    let names = std::iter::once(&path.root).chain(&path.steps).map_while(|step| match step {
-        PathStep::Name(name) if !BUILT_IN_FIELDS.contains(&&**name) => Some(&**name),
-        _ => None,
-    });
+    let names = path.names().into_iter().take_while(|name| !BUILT_IN_FIELDS.contains(name));
     match names.collect::<Vec<_>>()[..] {
         ["customer", "traits"] => None,
         ["customer", "traits", name, ..] | ["customer", name, ..] => Some(ReferenceTarget::Trait(name.to_owned())),

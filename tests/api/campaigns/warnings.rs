@@ -38,11 +38,13 @@ async fn each_mistake_has_its_code_and_position() {
 
     check(note("{{ customer.traits.name }} customer.service@shop.example"), &[]).await;
     check(note("{{ custmer.name }}"), &["invalid_template custmer.name"]).await;
-    check(
-        note("Hi *|FNAME|* https://example.com/ !"),
-        &["placeholder_link example.com/", "foreign_merge_tag *|FNAME|*"],
-    )
-    .await;
+    check(note("Hi *|FNAME|* !"), &["foreign_merge_tag *|FNAME|*"]).await;
+    check(note("See https://example.com/ !"), &["placeholder_link example.com/"]).await;
+    check(note("{{ context.digest.items | map: 'total' | sum }}"), &["invalid_template sum"]).await;
+    let summed = "{kind: Template, id: sum, subject: S, text: '{{ vars.all | sum }}', vars: {all: {}}}";
+    shop.apply(summed).await;
+    let passed = journey("sales", "entry: {api: true}").replace("note", "sum, vars: {all: context.digest.items}");
+    check(passed, &["invalid_value {all:"]).await;
     check(segment("{segment: minors}"), &["unknown_document {segment:"]).await;
     check(segment("has(customer.consents.adds)"), &["unknown_document has(customer.consents.adds)"]).await;
     check(segment("{message: {within: 900d}}"), &["window_too_long 900d"]).await;

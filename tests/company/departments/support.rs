@@ -84,7 +84,7 @@ pub(crate) async fn tidy_up_customers(company: &mut Company) {
 
     // It is Friday, so this order is too late to be credited to Monday's cart reminder.
     company.ingest(vec![identify("ben-at-work", "account", &json!({"email": "ben@work.example"}))]).await;
-    company.track("ben-at-work", "Order Completed", json!({"order_id": "office", "total": 12})).await;
+    company.track("ben-at-work", "Order Placed", json!({"order_id": "office", "total": 12})).await;
     company.ledger.orders += 1;
     company.ledger.order_total += 1_200;
     let merge = json!({"customer_id": "ben", "from_customer_id": "ben-at-work", "reason": "same person"});

@@ -32,7 +32,7 @@ pub(super) fn copy_template(draft: &mut EditorDraft, file: &str, at: &str) -> Re
 
 /// The name of the template whose id is at a path.
 pub(super) fn template_at(draft: &EditorDraft, file: &str, at: &str) -> String {
-    let id = draft.text(file).and_then(|text| edit::get(text, &path(at))).unwrap_or_default();
+    let id = draft.tree(file).and_then(|tree| edit::find(&tree, &path(at)).cloned()).unwrap_or_default();
     format!("Template/{}", id.as_str().unwrap_or_default())
 }
 
@@ -86,7 +86,7 @@ pub(super) async fn restore_templates(
     Ok(())
 }
 
-/// The templates of the draft's journey, each with the fields that name it.
+/// The templates that the draft's journey names and does not contain, each with the fields that name it.
 fn templates(draft: &EditorDraft) -> BTreeMap<String, Vec<DocumentPath>> {
     let journey = draft.tree(&draft.main).unwrap_or_default();
     let mut templates = BTreeMap::<_, Vec<_>>::new();
@@ -96,6 +96,7 @@ fn templates(draft: &EditorDraft) -> BTreeMap<String, Vec<DocumentPath>> {
             .or_default()
             .push(path("steps").item(index).join("message.template"));
     }
+    templates.retain(|name, _| draft.find_part(name).is_none());
     templates
 }
 

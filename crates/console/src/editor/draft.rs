@@ -1,5 +1,6 @@
 //! The documents that are edited together. Until the first change, a draft is only a view of the published document.
 
+use baton_journey::short_forms;
 use baton_journey::text::edit::{self, NotEditableError};
 use baton_journey::text::path::DocumentPath;
 use baton_wire::pb::v1 as pb;
@@ -29,6 +30,8 @@ pub(super) struct EditorDraft {
     /// The original contents of the files that were opened from published documents. Such a file is stored only once it
     /// differs.
     pub(super) opened: Vec<pb::DocumentFile>,
+    /// The opened documents that short forms in `files` stand for. Editing one changes the file that has it.
+    pub(super) parts: Vec<pb::DocumentFile>,
     pub(super) defaults: CompanyDefaults,
 }
 
@@ -66,7 +69,7 @@ impl EditorDraft {
         let catalogue = visitor.api.documents("").await?;
         let main = name.strip_prefix("Broadcast/").map_or_else(|| name.to_owned(), |id| format!("Journey/{id}"));
         let defaults = CompanyDefaults::load(&visitor.api, &catalogue).await?;
-        Ok(Self { stored, main, files, version, catalogue, opened: Vec::new(), defaults })
+        Ok(Self { stored, main, files, version, catalogue, opened: Vec::new(), parts: Vec::new(), defaults })
     }
 
     /// The documents of the proposal that a page names, for previews. The page's `doc` is the main one.
@@ -91,14 +94,38 @@ impl EditorDraft {
 
     /// Makes a published document available to the forms.
     pub(super) async fn open(&mut self, api: &ConsoleApi, name: &str) -> Result<(), Status> {
-        if self.text(name).is_none() && self.published(name).is_some() {
-            let (kind, id) = split_name(name);
-            let file =
-                pb::DocumentFile { name: name.to_owned(), text: api.document(kind, id, self.version).await?.text };
-            self.opened.push(file.clone());
-            self.files.push(file);
+        if self.text(name).is_some() {
+            return Ok(());
         }
+        if let Some(published) = self.published(name).filter(|_| self.find_part(name).is_none()) {
+            let file = if published.part_of.is_empty() { name } else { &published.part_of }.to_owned();
+            if self.text(&file).is_none() {
+                let (kind, id) = split_name(&file);
+                let text = api.document(kind, id, self.version).await?.text;
+                self.opened.push(pb::DocumentFile { name: file, text });
+                self.files.extend(self.opened.last().cloned());
+            }
+        }
+        self.parts.extend(self.find_part(name).map(|(_, part)| part));
         Ok(())
+    }
+
+    /// Returns the document of that name that a short form stands for, and the index of the file that has it.
+    pub(super) fn find_part(&self, name: &str) -> Option<(usize, pb::DocumentFile)> {
+        self.files.iter().enumerate().find_map(|(index, file)| {
+            let (name, text) = short_forms::parts(&file.text).into_iter().find(|(part, _)| part == name)?;
+            Some((index, pb::DocumentFile { name, text }))
+        })
+    }
+
+    /// The name of the file that has the text of a document.
+    pub(super) fn file_of<'a>(&'a self, name: &'a str) -> &'a str {
+        self.find_part(name).map_or(name, |(owner, _)| &self.files[owner].name)
+    }
+
+    /// The files, and the opened parts of them.
+    pub(super) fn documents(&self) -> impl Iterator<Item = &pb::DocumentFile> {
+        self.files.iter().chain(&self.parts)
     }
 
     /// The files that a save would store.
@@ -180,7 +207,7 @@ impl EditorDraft {
     /// The ids of a kind's documents, both published and in the draft.
     pub(super) fn ids(&self, kind: &str) -> Vec<&str> {
         let published = self.catalogue.iter().map(|document| (document.kind.as_str(), document.id.as_str()));
-        let all = published.chain(self.files.iter().map(|file| split_name(&file.name)));
+        let all = published.chain(self.documents().map(|file| split_name(&file.name)));
         let mut ids: Vec<_> = all.filter_map(|(of, id)| (of == kind).then_some(id)).collect();
         ids.sort_unstable();
         ids.dedup();
@@ -188,12 +215,12 @@ impl EditorDraft {
     }
 
     pub(super) fn text(&self, name: &str) -> Option<&str> {
-        self.files.iter().find(|file| file.name == name).map(|file| file.text.as_str())
+        self.documents().find(|file| file.name == name).map(|file| file.text.as_str())
     }
 
-    /// Parses a document. Returns `None` if it is missing or is not one YAML map.
+    /// Parses a document, with the id of a template in each step. Returns `None` if it is missing or is not one YAML map.
     pub(super) fn tree(&self, name: &str) -> Option<Value> {
-        edit::get(self.text(name)?, &DocumentPath::root()).filter(Value::is_object)
+        short_forms::long_form(self.text(name)?).filter(Value::is_object)
     }
 
     pub(super) fn edit(
@@ -201,8 +228,16 @@ impl EditorDraft {
         name: &str,
         change: impl FnOnce(&str) -> Result<String, NotEditableError>,
     ) -> Result<(), NotEditableError> {
-        let file = self.files.iter_mut().find(|file| file.name == name).ok_or(NotEditableError { path: path(name) })?;
-        file.text = change(&file.text)?;
+        if let Some(file) = self.files.iter_mut().find(|file| file.name == name) {
+            file.text = change(&file.text)?;
+        } else {
+            let (owner, part) = self.find_part(name).ok_or(NotEditableError { path: path(name) })?;
+            let text = change(&part.text)?;
+            let edited = short_forms::edit_part(&self.files[owner].text, name, &text)?;
+            self.files[owner].text = edited.text;
+            self.files.extend((!edited.has_part).then_some(pb::DocumentFile { text, ..part }));
+        }
+        self.parts = self.parts.iter().filter_map(|part| Some(self.find_part(&part.name)?.1)).collect();
         Ok(())
     }
 

@@ -40,7 +40,7 @@ impl DraftPreviews {
         let Editor { draft, page, .. } = editor;
         let sample = PreviewCustomer::choose(api, page).await;
         let templates =
-            draft.files.iter().filter_map(|file| draft.tree(&file.name)).filter(|it| it["kind"] == "Template");
+            draft.documents().filter_map(|file| draft.tree(&file.name)).filter(|it| it["kind"] == "Template");
         let codes =
             |template: Value| template["languages"].as_object().map(|all| all.keys().cloned().collect::<Vec<_>>());
         let languages: BTreeSet<_> = templates.filter_map(codes).flatten().collect();

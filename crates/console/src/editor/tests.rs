@@ -301,3 +301,17 @@ proptest! {
         prop_assert_eq!(connections(&graph::delete(after, index).unwrap()), connections(text));
     }
 }
+
+#[test]
+fn a_form_edits_a_template_inside_its_step() {
+    let journey = "{kind: Journey, id: test, steps: [{id: a, message: {channel: email, template: {text: Old}}}]}";
+    let mut draft = editor(journey).draft;
+    assert_eq!(draft.tree(FILE).unwrap()["steps"][0]["message"]["template"], "test-a");
+    draft.parts.extend(draft.find_part("Template/test-a").map(|(_, part)| part));
+    draft.edit("Template/test-a", |text| edit::set(text, &path("text"), &json!("New"))).unwrap();
+    assert_eq!(draft.tree("Template/test-a").unwrap()["text"], "New");
+    assert_eq!(
+        draft.modified_files(),
+        [pb::DocumentFile { name: FILE.to_owned(), text: journey.replace("Old", "New") }]
+    );
+}

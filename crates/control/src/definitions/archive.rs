@@ -4,7 +4,7 @@
 //! A version is derived from one that is in memory. That takes two seeks for each document, and compiles only the
 //! documents that differ.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::Journey;
 use baton_journey::library::{CompiledVersion, DefinitionsLibrary, LoadVersionError, VersionArchive};
-use baton_journey::parse::parse;
+use baton_journey::parse::parse_published;
 use baton_journey::publish::revise;
 use baton_journey::references::DocumentKey;
 use baton_journey::step::StepKind;
@@ -190,6 +190,7 @@ fn documents_to_recompile(
     let mut changed = Vec::new();
     let mut with_rules = Vec::new();
     let mut templates = Vec::new();
+    let mut others = Vec::new();
     for (kind, id) in document_names(records)? {
         if revisions(records, &kind, &id, between.clone()).next().transpose()?.is_some() {
             changed.push((kind, id));
@@ -207,12 +208,18 @@ fn documents_to_recompile(
             with_rules.push((kind, id));
         } else if kind == DocumentKind::Template.name() {
             templates.push((kind, id));
+        } else if DocumentKind::from_name(&kind).is_some() {
+            others.push((kind, id));
         }
     }
-    if changed.iter().any(|(kind, _)| kind == DocumentKind::Brand.name()) {
+    let kinds: BTreeSet<_> = changed.iter().filter_map(|(kind, _)| DocumentKind::from_name(kind)).collect();
+    if kinds.contains(&DocumentKind::Values) || kinds.contains(&DocumentKind::EventAliases) {
+        return Ok([changed, with_rules, templates, others].concat());
+    }
+    if kinds.contains(&DocumentKind::Brand) {
         changed.append(&mut templates);
     }
-    if changed.iter().any(|(kind, _)| kind == DocumentKind::Channel.name() || kind == DocumentKind::Revenue.name()) {
+    if [DocumentKind::Channel, DocumentKind::Revenue, DocumentKind::Topic].iter().any(|kind| kinds.contains(kind)) {
         changed.append(&mut with_rules);
     }
     let is_score = |kind: &str| kind == DocumentKind::Score.name();
@@ -289,7 +296,7 @@ fn parse_rows<'r>(
     for row in rows.into_iter().filter(|row| row.is_document()) {
         let name = row.file.as_str().into();
         let text = row.text.as_str().into();
-        documents.extend(parse(&SourceText { name, first_line: row.first_line, text })?);
+        documents.extend(parse_published(&SourceText { name, first_line: row.first_line, text })?);
     }
     Ok(documents)
 }

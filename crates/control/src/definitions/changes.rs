@@ -56,8 +56,9 @@ impl DefinitionStore {
                 .collect();
             DocumentChange { name: format!("{kind}/{id}"), text: text.to_owned(), before, users }
         };
-        let changed =
-            validated.changed.iter().map(|document| change(document.kind, &document.id, &document.source.text));
+        // The owner of a part has its text.
+        let written = validated.changed.iter().filter(|document| document.part_of.is_none());
+        let changed = written.map(|document| change(document.kind, &document.id, &document.source.text));
         let deleted = validated.deleted.iter().map(|(kind, id)| change(*kind, id, ""));
         Ok(PublishChanges { changed: changed.collect(), deleted: deleted.collect() })
     }

@@ -7,8 +7,9 @@ use baton_journey::definitions::Definitions;
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::{Journey, RunningPolicy};
-use baton_journey::publish::{broadcast_warnings, likely_mistakes};
-use baton_journey::references::{DocumentDependents, DocumentKey};
+use baton_journey::publish::{
+    broadcast_warnings, late_alias_warnings, likely_mistakes, next_dates, unnamed_event_warnings,
+};
 use baton_journey::step::message::MessageStep;
 use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
@@ -20,7 +21,7 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::requests::{OutdatedSteps, PublishConsequences};
+use super::requests::PublishConsequences;
 use super::{CompiledDocuments, to_diagnostic};
 
 /// The documents before and after a publish.
@@ -59,9 +60,10 @@ impl PublishDiff<'_> {
             }
             affected.extend(others);
             warnings.extend(self.mixed_histogram_warning(document));
+            warnings.extend(next_dates(document, next, self.now));
+            warnings.extend(late_alias_warnings(document, self.before, next));
         }
-        let mut outdated = Vec::new();
-        let edited = self.edited_templates();
+        let mut if_running = Vec::new();
         for document in self.affected_documents.iter().filter(|document| document.kind == DocumentKind::Journey) {
             let id = document.id.as_str();
             let is_broadcast = next.journeys.get(id).is_some_and(|journey| journey.entry.broadcast().is_some());
@@ -74,7 +76,11 @@ impl PublishDiff<'_> {
             }
             if let Some((old, new)) = self.before.journeys.get(id).zip(next.journeys.get(id)) {
                 warnings.extend(verdict_restart_warning(document, old, new));
-                outdated.extend(outdated_steps(document, old, new, &edited));
+                let mut found = self.uncorrected_steps(document, old, new);
+                if new.running.policy == RunningPolicy::Pin {
+                    found.extend(unnamed_event_warnings(document, self.before, next));
+                }
+                if_running.extend(found.iter().map(|warning| (new.id.clone(), to_diagnostic(warning))));
             }
         }
         let known = self.before.rebuild_warnings();
@@ -91,7 +97,7 @@ impl PublishDiff<'_> {
                 .filter_map(|id| next.journeys.get(id))
                 .flat_map(|journey| message_steps(journey))
                 .collect(),
-            outdated,
+            if_running,
         }
     }
 
@@ -131,13 +137,22 @@ impl PublishDiff<'_> {
             && self.next.definitions.has_ended(journey, journey.max_defer.before(self.now, &TimeZone::UTC))
     }
 
-    /// Returns the templates whose content changed, and all documents that depend on them.
-    fn edited_templates(&self) -> BTreeSet<DocumentKey> {
-        let differs = |id: &str| self.before.templates.get(id) != self.next.definitions.templates.get(id);
-        with_users(
-            self.changed.iter().filter(|it| it.kind == DocumentKind::Template && differs(&it.id)),
-            &self.next.users,
-        )
+    /// Warns about each step of `old` whose customers cannot get the correction of its template.
+    fn uncorrected_steps(&self, document: &Document, old: &Journey, new: &Journey) -> Vec<DocumentError> {
+        let next = &*self.next.definitions;
+        let warning = |(step, message): (&StepId, &MessageStep)| {
+            let id = &message.template;
+            let is_corrected = next.templates.contains_key(id) && next.has_corrected(self.before, id);
+            let template = self.before.templates.get(id).filter(|_| is_corrected)?;
+            let mut kept = message.channels.iter().filter(|it| new.replacement_message_step(old, step, it).is_none());
+            let why = kept.find_map(|channel| next.correction_obstacle(old, message, template, channel))?;
+            let message = format!(
+                "customers in this journey cannot get the new text of `{id}` at `{step}`, because {why}: add `running: \
+                 {{policy: follow}}`, so that they move to this version"
+            );
+            Some(document.diagnostic(DiagnosticCode::AffectsOthers, &DocumentPath::root(), message))
+        };
+        old.messages().filter_map(warning).collect()
     }
 }
 
@@ -166,10 +181,6 @@ pub(super) fn mistake_warnings(
     warnings.iter().map(to_diagnostic).collect()
 }
 
-fn with_users<'d>(documents: impl Iterator<Item = &'d Document>, users: &DocumentDependents) -> BTreeSet<DocumentKey> {
-    documents.flat_map(|document| users.closure(&document.name())).collect()
-}
-
 /// Warns if an edit changes the design of an A/B test or hold-out, which discards its results so far.
 fn verdict_restart_warning(document: &Document, old: &Journey, new: &Journey) -> Option<DocumentError> {
     let splits = new.splits().filter(|(_, split)| {
@@ -185,34 +196,6 @@ fn verdict_restart_warning(document: &Document, old: &Journey, new: &Journey) ->
             document.diagnostic(DiagnosticCode::VerdictRestarts, &DocumentPath::root(), message)
         },
     )
-}
-
-/// Returns the message steps whose new text will not reach customers who are already enrolled.
-fn outdated_steps(
-    document: &Document,
-    old: &Journey,
-    new: &Journey,
-    edited: &BTreeSet<DocumentKey>,
-) -> Option<OutdatedSteps> {
-    let is_pinned = new.running.policy == RunningPolicy::Pin;
-    let keeps_text = |(step, message): &(&StepId, &MessageStep)| {
-        // Unless enrolments are pinned to their version, the messages of a removed step are cancelled.
-        let Some((_, now)) = new.messages().find(|(id, _)| id == step) else { return is_pinned };
-        let differs =
-            now.template != message.template || edited.contains(&(DocumentKind::Template, now.template.to_string()));
-        differs && message.channels.iter().any(|channel| new.replacement_message_step(old, step, channel).is_none())
-    };
-    let steps: Vec<_> = old.messages().filter(keeps_text).map(|(step, _)| step.to_string()).collect();
-    let advice = if is_pinned && new.entry.broadcast().is_none() {
-        "add `running: {policy: follow}` to the journey"
-    } else {
-        "keep the category, and each step's id, role and channels"
-    };
-    (!steps.is_empty()).then(|| OutdatedSteps {
-        journey: new.id.clone(),
-        steps,
-        warning: to_diagnostic(&document.diagnostic(DiagnosticCode::OldText, &DocumentPath::root(), advice)),
-    })
 }
 
 fn message_steps(journey: &Journey) -> Vec<pb::MessageStep> {

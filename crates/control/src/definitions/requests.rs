@@ -40,6 +40,8 @@ pub struct ApplyRequest {
     pub finished: BTreeSet<String>,
     /// A change of a broadcast's state.
     pub broadcast: Option<(JourneyId, BroadcastAction)>,
+    /// The documents are only compiled for a preview, in which a link may still be a placeholder.
+    pub is_preview: bool,
     /// A journey to warn about even if it is unchanged.
     pub examined: Option<JourneyId>,
     /// The names seen in received events. If set, documents that use other names get a warning.
@@ -91,19 +93,8 @@ pub struct PublishConsequences {
     pub warnings: Vec<DocumentDiagnostic>,
     /// The messages of the changed and the affected journeys.
     pub messages: Vec<pb::MessageStep>,
-    /// The journeys whose waiting messages keep their earlier text.
-    pub outdated: Vec<OutdatedSteps>,
-}
-
-/// The steps of a journey whose changed text does not reach the customers who are already in it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OutdatedSteps {
-    /// The journey.
-    pub journey: JourneyId,
-    /// The steps.
-    pub steps: Vec<String>,
-    /// The warning to show if there are such customers. Its message contains only the advice on what to do.
-    pub warning: DocumentDiagnostic,
+    /// The warnings that apply only if customers are still in a journey.
+    pub if_running: Vec<(JourneyId, DocumentDiagnostic)>,
 }
 
 /// A document that a publish adds, changes or deletes.
@@ -162,5 +153,6 @@ pub fn document_to_pb(document: DocumentView) -> pb::Definition {
         publish_time: Some(instant::to_pb(published_at)),
         text,
         name: String::new(),
+        part_of: String::new(),
     }
 }

@@ -13,7 +13,8 @@ use baton_journey::document::{Document, DocumentKind, overlay};
 use baton_journey::error::DocumentError;
 use baton_journey::parse::parse_all;
 use baton_journey::publish::{
-    check_dates, check_format, check_links, check_live_documents, check_migrations, check_refusals, unseen_names,
+    abandoned_parts, check_dates, check_format, check_links, check_live_documents, check_migrations, check_refusals,
+    check_schedules, unseen_names,
 };
 use baton_journey::references::DocumentKey;
 use baton_journey::text::SourceText;
@@ -22,7 +23,7 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::kill_switch::KillSwitchScope;
-use baton_model::text_id::JourneyId;
+use baton_model::text_id::{EventName, JourneyId};
 use baton_ports::errors::{DefinitionsError, DocumentDiagnostic};
 use baton_templates::TemplateSet;
 use baton_wire::pb::v1::DocumentFile;
@@ -74,10 +75,12 @@ impl DefinitionStore {
             run_blocking_locked(&guard, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
         let ignored = if request.is_fit { Vec::new() } else { take_fits(&mut changes) };
         let mut deleted = self.documents_to_delete(request, &changes, before).await?;
+        deleted.extend(abandoned_parts(&changes, &deleted, before).map_err(|errors| invalid(&errors))?);
         let kept = keep_guardrail_stops(&mut deleted, before).map_err(|errors| invalid(&errors))?;
         changes.extend(kept.iter().cloned());
         let changed = self.changed_documents(&changes, version).await?;
-        let unchanged = changes.len() - changed.len();
+        let count_written = |documents: &[Document]| documents.iter().filter(|it| it.part_of.is_none()).count();
+        let unchanged = count_written(&changes) - count_written(&changed);
         let mut submitted = changes.clone();
         let history = self.history_retention().await.map_err(|error| unavailable(&error))?;
         // Without a public URL, unchanged documents get warnings about their links too.
@@ -98,7 +101,11 @@ impl DefinitionStore {
         };
         let (mut compiled, affected_documents) = run_blocking_locked(&guard, compile).await??;
         check_changes(&compiled, before, &affected_documents, &changed, self.system.format(), self.has_links)?;
-        check_refusals(&changed, &compiled.definitions, before, history).map_err(|errors| invalid(&errors))?;
+        let mut refusals = check_refusals(&changed, &compiled.definitions, before, history).err().unwrap_or_default();
+        refusals.retain(|refusal| !request.is_preview || refusal.code != DiagnosticCode::PlaceholderLink);
+        if !refusals.is_empty() {
+            return Err(invalid(&refusals));
+        }
 
         let now = self.clock.now();
         let definitions = Arc::make_mut(&mut compiled.definitions);
@@ -112,7 +119,9 @@ impl DefinitionStore {
         let cancelled = states::advance(definitions, before, request, &deleted, now);
         exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
         let states = states::rows(before, definitions);
-        check_live_documents(&changed, definitions, before, now).map_err(|errors| invalid(&errors))?;
+        check_live_documents(&changed, definitions, before, now)
+            .and_then(|()| check_schedules(&changed, definitions, before, now))
+            .map_err(|errors| invalid(&errors))?;
 
         let mut examined = changed.clone();
         let requested = affected_documents.iter().find(|it| {
@@ -201,7 +210,7 @@ pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<
     }
     // Without a clock, every broadcast is assumed to have finished.
     check_live_documents(documents, definitions, &Definitions::empty(), Timestamp::MAX).map_err(faults)?;
-    check_dates(documents, definitions).map_err(faults)?;
+    check_dates(documents, definitions).and_then(|()| check_aliases(documents, definitions)).map_err(faults)?;
     check_refusals(documents, definitions, &Definitions::empty(), history).map_err(faults)?;
     check_links(documents, documents, definitions, &|template| templates.prints_link(template), true)
         .map_err(faults)?;
@@ -227,6 +236,7 @@ fn check_changes(
     }
     check_migrations(affected_documents, definitions, before)
         .and_then(|()| check_dates(changed, definitions))
+        .and_then(|()| check_aliases(changed, definitions))
         .and_then(|()| check_format(changed, definitions, format))
         .and_then(|()| {
             check_links(
@@ -238,6 +248,19 @@ fn check_changes(
             )
         })
         .map_err(|errors| invalid(&errors))
+}
+
+/// Refuses an alias from or to an event that Baton itself acts on, because its name is checked before aliases apply.
+fn check_aliases(documents: &[Document], set: &Definitions) -> Result<(), Vec<DocumentError>> {
+    let Some(document) = documents.iter().find(|it| it.kind == DocumentKind::EventAliases) else { return Ok(()) };
+    let fault = |(alias, stored): (&EventName, &EventName)| {
+        let special = [alias, stored].into_iter().find(|name| baton_customer::is_special_event(name.as_str()))?;
+        let path = DocumentPath::root().field("aliases").field(alias.as_str());
+        let message = format!("Baton itself acts on `{special}`, so that event cannot be renamed: remove the alias");
+        Some(document.diagnostic(DiagnosticCode::InvalidValue, &path, message))
+    };
+    let faults: Vec<_> = set.aliases.iter().filter_map(fault).collect();
+    if faults.is_empty() { Ok(()) } else { Err(faults) }
 }
 
 /// Runs a job on a blocking thread. The job holds the lock until it ends, even if the call is cancelled.

@@ -129,7 +129,7 @@ pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReaso
         return Ok(());
     }
     // After a merge, two events can have the same id.
-    let is_retry = || turn.log.with_id(&event.message_id).any(|known| is_same_occurrence(known, event));
+    let is_retry = || turn.log.with_id(&event.message_id).any(|known| is_same_occurrence(turn, known, event));
     let other =
         warnings::first_with_id(turn, event).filter(|_| turn.supports(DataFormat::NO_LOST_OPT_OUTS) && !is_retry());
     let Some(StoredEvent { name, .. }) = other else {
@@ -143,10 +143,10 @@ pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReaso
 }
 
 /// Whether two events with the same id may be one. An opt-out is never a repetition of another statement.
-fn is_same_occurrence(known: &StoredEvent, event: &Event) -> bool {
+fn is_same_occurrence(turn: &Turn<'_>, known: &StoredEvent, event: &Event) -> bool {
     let is_same =
         |name| is_spelt_alike(known.properties.text(name).unwrap_or(""), event.properties.text(name).unwrap_or(""));
-    is_spelt_alike(known.name.as_str(), event.name.as_str())
+    is_spelt_alike(turn.current.aliases.resolve(known.name.as_str()), event.name.as_str())
         && (!profile::is_statement(event) || ["status", "topic", "purpose"].into_iter().all(is_same))
 }
 

@@ -99,7 +99,7 @@ fn other_goals<'a>(
         .filter(|send| reached.iter().all(|goal| goal.enrolled.enrolment != send.enrolment));
     sends.filter_map(|send| {
         let journey = turn.current.journeys.get(&send.kind.journey)?;
-        let goal = journey.goal.as_ref().filter(|goal| concerns(goal, GoalSignal::Event(event)))?;
+        let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, GoalSignal::Event(event)))?;
         let sent_at = sent_before(&send, event)?;
         let is_in_time =
             goal.within.is_none_or(|within| event.occurred_at <= within.after(sent_at, &turn.zone_for(journey)));

@@ -82,7 +82,7 @@ pub(super) fn check_entry(
 /// Returns a copy of an enrolment if the event may end it, and may have been overtaken.
 pub(super) fn with_exit_on(turn: &Turn<'_>, id: EnrolmentId, event: &StoredEvent) -> Option<Enrolment> {
     let enrolment = turn.enrolment(id).filter(|_| event.occurred_at < turn.at)?;
-    let has_exit = turn.journey_of(enrolment)?.exit_events().any(|pattern| pattern.event == event.name);
+    let has_exit = turn.journey_of(enrolment)?.exit_events().any(|pattern| turn.is_named_by(event, pattern));
     (has_exit && is_ordered(turn, event)).then(|| enrolment.clone())
 }
 
@@ -134,7 +134,7 @@ pub(crate) fn arrived_before_wait(
     // An event with the same time, or with a timestamp in whole seconds, may still be the later one.
     let recent = turn.log.later_than(saturating_add(entry.occurred_at, SignedDuration::from_secs(-1)));
     let mut events: Vec<_> = recent
-        .filter(|other| other.name == pattern.event && other.received_at > received_after)
+        .filter(|other| turn.is_named_by(other, pattern) && other.received_at > received_after)
         .filter(|other| happened_later(other) && counts_for_order(turn, other))
         .cloned()
         .collect();

@@ -91,7 +91,7 @@ pub(crate) fn check(
     for rule in &journey.exits {
         let is_triggered = match &rule.trigger {
             ExitTrigger::Event(pattern) => {
-                stimulus.event().filter(|event| event.name == pattern.event).is_some_and(|event| {
+                stimulus.event().filter(|event| turn.is_named_by(event, pattern)).is_some_and(|event| {
                     digest_items::apply_event(turn, &journey, id, pattern, event).unwrap_or_else(|| {
                         patterns::matches(turn, pattern, &journey, id, key.as_ref(), event)
                             && !event_order::predates(turn, event, id)

@@ -157,7 +157,7 @@ pub(super) fn check_enrolment(turn: &mut Turn<'_>, id: EnrolmentId, signal: Goal
     let journey = turn.journey_of(enrolment)?;
     let is_reached = enrolment.goal_reached;
     let goal =
-        journey.goal.as_ref().filter(|goal| concerns(goal, signal) && (!is_reached || goal.revenue.is_some()))?;
+        journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal) && (!is_reached || goal.revenue.is_some()))?;
     let until = last_instant(turn, &journey, goal, enrolment.entered_at).unwrap_or(Timestamp::MAX);
     if !signal.is_within(turn, enrolment.entered_at.min(enrolment.event.occurred_at), until) {
         return None;
@@ -321,7 +321,7 @@ pub(super) fn converts(
 ) -> Option<GoalConversion> {
     let journey = watcher.view.journey?;
     let mut view = watcher.view;
-    let goal = journey.goal.as_ref().filter(|goal| concerns(goal, signal))?;
+    let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
     let is_reached = match (&goal.trigger, signal) {
         (GoalTrigger::Event(pattern), GoalSignal::Event(event) | GoalSignal::Refund(event, _)) => {
             view.event = Some(event);
@@ -351,9 +351,9 @@ pub fn goal_value(value: Option<&Value>) -> Option<f64> {
     number.filter(|number| number.is_finite()).map(|number| number.clamp(-AMOUNT_MAX, AMOUNT_MAX))
 }
 
-pub(super) fn concerns(goal: &Goal, signal: GoalSignal<'_>) -> bool {
+pub(super) fn concerns(turn: &Turn<'_>, goal: &Goal, signal: GoalSignal<'_>) -> bool {
     match (&goal.trigger, signal) {
-        (GoalTrigger::Event(pattern), GoalSignal::Event(event)) => pattern.event == event.name,
+        (GoalTrigger::Event(pattern), GoalSignal::Event(event)) => turn.is_named_by(event, pattern),
         (GoalTrigger::Status { ignores_machines: true, .. }, GoalSignal::Statuses(_, new)) => new.is_opened_by_person,
         (GoalTrigger::Status { status, .. }, GoalSignal::Statuses(_, new)) => new.statuses.contains(status),
         (_, GoalSignal::Refund(..)) => goal.revenue.is_some(),
@@ -364,7 +364,7 @@ pub(super) fn concerns(goal: &Goal, signal: GoalSignal<'_>) -> bool {
 /// Checks a signal against an ended enrolment's goal.
 fn check_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
     let journey = turn.environment.library.version(ended.version)?.journeys.get(&ended.journey)?;
-    let goal = journey.goal.as_ref().filter(|goal| concerns(goal, signal))?;
+    let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
     if !signal.is_within(turn, first_instant(turn, journey, goal, ended)?, ended.until) {
         return None;
     }

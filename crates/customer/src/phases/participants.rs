@@ -205,7 +205,7 @@ fn converts(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'
     let at = signal.occurred_at(turn);
     // An earlier design can be observed for a long time, during which other events must not load its version.
     let present_goal = participant.recurring_holdout(definitions, at).and_then(|journey| journey.goal.as_ref());
-    if at > participant.until && present_goal.is_some_and(|goal| !goals::concerns(goal, signal)) {
+    if at > participant.until && present_goal.is_some_and(|goal| !goals::concerns(turn, goal, signal)) {
         return None;
     }
     let running = participant.running_journey(definitions, at);

@@ -31,7 +31,7 @@ pub(super) fn matches_in(
     key: Option<&CorrelationKey>,
     event: &StoredEvent,
 ) -> bool {
-    if pattern.event != event.name {
+    if !turn.is_named_by(event, pattern) {
         return false;
     }
     if pattern.match_key && key_of(turn, journey, event).as_ref() != key {

@@ -58,8 +58,8 @@ pub struct JourneyDocument {
     /// The subscription topic of the journey's messages. Marketing messages need a topic, either here or on their step.
     #[serde(default)]
     pub topic: Option<TopicId>,
-    /// The purpose that a customer must have consented to. Required if a marketing journey sends messages, and not
-    /// allowed in other categories.
+    /// The purpose that a customer must have consented to. Defaults to the purpose of the topic. A marketing journey
+    /// needs one to send messages, and other categories cannot have one.
     #[serde(default)]
     pub purpose: Option<PurposeId>,
     /// The rank of the journey's marketing messages under a frequency cap. When the cap is full, a message takes the

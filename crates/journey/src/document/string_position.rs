@@ -30,7 +30,8 @@ impl Document {
     fn exact_position(&self, field: &str, line: usize, column: usize) -> Option<SourcePosition> {
         let value = self.value(field)?;
         let text = value.as_str()?.split('\n').nth(line.checked_sub(1)?)?.trim_end();
-        let written = |line: u32| self.source.text.lines().nth(line.checked_sub(self.source.first_line)? as usize);
+        let source = self.part_of.as_ref().map_or(&self.source, |origin| &origin.source);
+        let written = |line: u32| source.text.lines().nth(line.checked_sub(source.first_line)? as usize);
         let before = value.at.column as usize - 1;
         let opening: String = written(value.at.line)?.chars().skip(before).collect();
         // A block scalar starts on the line after its indicator. Other strings start on the line of the value.

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::iter;
 
-use baton_model::text_id::{CatalogId, Owner, PoolId, RecommenderId, TemplateId};
+use baton_model::span::CalendarSpan;
+use baton_model::text_id::{CatalogId, ChannelId, Owner, PoolId, RecommenderId, TemplateId};
 use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 use baton_rules::OneOrMany;
 
 use super::block::{BLOCKS_MAX, EmailBlock};
+use super::journey::{MAX_DEFER_DEFAULT, SENSITIVE_MAX};
 use super::recent::RecentDocument;
 use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::email::{AttachmentDocument, ENTRIES_MAX, EmailOptions, UtmDocument};
@@ -28,6 +30,9 @@ pub struct TemplateDocument {
     /// The person or team responsible for the template.
     #[serde(default)]
     pub owner: Option<Owner>,
+    /// Lets `MessageService/Send` send the template. Baton derives a transactional journey with the template's id.
+    #[serde(default)]
+    pub send: Option<SendDocument>,
     /// The sender of an email, such as `Shop <orders@shop.example>`. Defaults to the provider's sender.
     #[serde(default)]
     pub from: Option<String>,
@@ -88,6 +93,23 @@ pub struct TemplateDocument {
     /// Adds UTM parameters to the links of an email. Write `{}` for the defaults.
     #[serde(default)]
     pub utm: Option<UtmDocument>,
+}
+
+/// How `MessageService/Send` sends a template. The properties of the call are its `context`, and fill its `vars`.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Send")]
+pub struct SendDocument {
+    /// The channel to send on.
+    pub channel: ChannelId,
+    /// Properties of the call that only the recipient may see, such as a login code.
+    #[serde(default)]
+    #[schemars(length(max = SENSITIVE_MAX))]
+    pub sensitive: Vec<String>,
+    /// How long the message can wait for a provider. After that it expires unsent.
+    #[serde(default)]
+    #[schemars(extend("default" = MAX_DEFER_DEFAULT))]
+    pub max_defer: Option<CalendarSpan>,
 }
 
 /// The content of a template in one language. It needs a subject, an HTML body and a provider template if the top-level

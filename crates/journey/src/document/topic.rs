@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_model::brand::TopicTranslation;
 use baton_model::profile::Subscription;
-use baton_model::text_id::{ChannelId, TopicId};
+use baton_model::text_id::{ChannelId, PurposeId, TopicId};
 
 /// The maximum number of characters in a name. A longer one would fill the screen of a phone.
 pub(crate) const NAME_MAX: usize = 100;
@@ -21,6 +21,9 @@ pub struct TopicDocument {
     pub id: TopicId,
     /// The subscription of a customer who has not made a choice.
     pub default: DefaultSubscription,
+    /// The purpose that a customer must have consented to, for the marketing journeys that name none themselves.
+    #[serde(default)]
+    pub purpose: Option<PurposeId>,
     /// The channels that the topic's messages can use. By default they can use any. If they are of several types,
     /// customers can choose among those on the preferences page.
     #[serde(default)]

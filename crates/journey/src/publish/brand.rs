@@ -10,15 +10,12 @@ use baton_model::text_id::PurposeId;
 
 use crate::document::brand::BrandDocument;
 use crate::document::topic::{DESCRIPTION_MAX, NAME_MAX};
-use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::document::{Document, DocumentBody, DocumentKind, ONLY_ID};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
 use crate::publish::topic_texts::{check_display_length, language};
 use crate::suggestions::{closest_name, one_of};
 use crate::text::path::DocumentPath;
-
-/// The id of the only brand.
-pub(super) const ID: &str = "default";
 
 /// The longest URL. A logo in a `data:` URL is part of every page.
 const URL_BYTES_MAX: usize = 64 * 1024;
@@ -28,8 +25,8 @@ pub(crate) fn compile(document: &Document, taxonomy: &Taxonomy, errors: &mut Doc
     let DocumentBody::Brand(body) = &document.body else { return None };
     let reporter = &mut reporter(document, errors);
     let field = |name| DocumentPath::root().field(name);
-    if body.id != ID {
-        reporter.add(&field("id"), format!("a cluster has only one brand: write `id: {ID}`"));
+    if body.id != ONLY_ID {
+        reporter.add(&field("id"), format!("a cluster has only one brand: write `id: {ONLY_ID}`"));
     }
     check_display_length(Some(&body.name), &DocumentPath::root(), "name", NAME_MAX, reporter);
     check_display_length(body.address.as_ref(), &DocumentPath::root(), "address", DESCRIPTION_MAX, reporter);

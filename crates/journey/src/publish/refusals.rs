@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
+use baton_model::plural::counted;
 use baton_model::span::CalendarSpan;
 use baton_rules::ReferenceTarget;
 use jiff::Timestamp;
@@ -14,11 +15,14 @@ use jiff::Timestamp;
 use super::graph::{reachable_steps, successors};
 use super::requirements::excess;
 use super::unknown_ids::missing_document_message;
+use crate::binding::ValueBinding;
 use crate::definitions::Definitions;
 use crate::document::{Document, DocumentKind};
 use crate::error::{DocumentError, DocumentErrors};
 use crate::journey::Journey;
 use crate::references::{DocumentKey, DocumentLocation};
+use crate::step::digest::INCOMPLETE_SUM;
+use crate::step::message::MessageStep;
 use crate::step::{JourneyStep, StepKind, StepTarget};
 use crate::text::path::DocumentPath;
 
@@ -65,7 +69,13 @@ pub fn stored_refusals(set: &Definitions, history: CalendarSpan, now: Timestamp)
         let has_ended = journey_of(name, set).is_some_and(|journey| set.has_ended(journey, now));
         (!has_ended).then(|| format!("{kind}/{id} could not be published today: {}: {message}", location.path))
     };
-    set.documents.iter().filter_map(describe).take(LISTED_MAX).collect()
+    let mut all = set.documents.iter().filter_map(describe);
+    let mut listed: Vec<_> = all.by_ref().take(LISTED_MAX).collect();
+    let further = all.count();
+    if further > 0 {
+        listed.push(format!("{} could not be published today either", counted(further, "further document")));
+    }
+    listed
 }
 
 fn journey_of<'s>((kind, id): &DocumentKey, set: &'s Definitions) -> Option<&'s Journey> {
@@ -80,6 +90,10 @@ fn refusals(name: &DocumentKey, set: &Definitions, history: CalendarSpan) -> Vec
                 (DiagnosticCode::UnknownDocument, missing_document_message(*kind, id, set.ids(*kind)))
             }
             ReferenceTarget::MessageWindow(within) => (DiagnosticCode::WindowTooLong, excess(*within, history)?),
+            ReferenceTarget::Refusal(code, message) => (*code, message.clone()),
+            ReferenceTarget::SumOfVariable(variable) if is_digest_variable(&name.1, variable, set) => {
+                (DiagnosticCode::InvalidTemplate, INCOMPLETE_SUM.to_owned())
+            }
             _ => return None,
         };
         Some(Refusal { location: location.clone(), code, message })
@@ -89,8 +103,32 @@ fn refusals(name: &DocumentKey, set: &Definitions, history: CalendarSpan) -> Vec
         all.extend(missing_key(journey));
         all.extend(ambiguous_send(journey, set));
         all.extend(merging_variants(journey));
+        all.extend(summed_items(journey, set));
     }
     all
+}
+
+/// Returns the variables to which a step passes the items of a digest.
+fn digest_variables(message: &MessageStep) -> impl Iterator<Item = &String> {
+    let has_items = |binding: &ValueBinding| matches!(binding, ValueBinding::Expression(expression) if expression.source().contains("digest.items"));
+    message.vars.iter().filter(move |(_, binding)| has_items(binding)).map(|(name, _)| name)
+}
+
+fn is_digest_variable(template: &str, variable: &str, set: &Definitions) -> bool {
+    let messages = set.journeys.values().flat_map(|journey| journey.messages());
+    let mut messages = messages.filter(|(_, message)| message.template.as_str() == template);
+    messages.any(|(_, message)| digest_variables(message).any(|name| name == variable))
+}
+
+/// Refuses a step that passes the items of a digest to a template which adds them up.
+fn summed_items(journey: &Journey, set: &Definitions) -> Option<Refusal> {
+    let (index, _) = journey.steps.iter().enumerate().find(|(_, step)| {
+        let StepKind::Message(message) = &step.kind else { return false };
+        let references = set.references.for_document(&(DocumentKind::Template, message.template.to_string()));
+        digest_variables(message)
+            .any(|name| references.iter().any(|(_, it)| matches!(it, ReferenceTarget::SumOfVariable(it) if it == name)))
+    })?;
+    Some(Refusal::at(DocumentPath::root().field("steps").item(index).join("message.vars"), INCOMPLETE_SUM))
 }
 
 /// Refuses an entry without a key where no default can tell what a second event means.

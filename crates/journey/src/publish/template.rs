@@ -12,7 +12,7 @@ use baton_rules::ReferenceTarget;
 use super::{blocks, variables};
 use crate::definitions::Definitions;
 use crate::document::template::TemplateDocument;
-use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::document::{Document, DocumentBody, DocumentKind, ONLY_ID};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
 use crate::template::email::{ENTRIES_MAX, EmailOptions};
@@ -75,7 +75,7 @@ pub(crate) fn compile(
         if body.blocks.is_some() && set.brand.name.is_some() {
             reporter.add_reference(
                 &root.field("blocks"),
-                ReferenceTarget::Document(DocumentKind::Brand, super::brand::ID.to_owned()),
+                ReferenceTarget::Document(DocumentKind::Brand, ONLY_ID.to_owned()),
             );
         }
         let content = Arc::new(content);
@@ -223,7 +223,7 @@ fn check_provider_template(
 }
 
 /// Whether a string is a valid name for a template variable.
-fn is_variable_name(name: &str) -> bool {
+pub(super) fn is_variable_name(name: &str) -> bool {
     let word = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     word && name.bytes().next().is_some_and(|byte| byte.is_ascii_alphabetic())
 }

@@ -6,6 +6,7 @@ mod mistakes;
 mod mutations;
 mod refusals;
 mod set;
+mod substitution;
 mod syncs;
 mod warnings;
 

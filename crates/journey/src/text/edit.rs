@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use self::formatting::YamlStyle;
 use self::spans::{EntrySpan, SourceSpans};
-use crate::text::node::{YamlNode, YamlValue};
+use crate::text::node::{YamlField, YamlNode, YamlValue};
 use crate::text::path::{DocumentPath, PathSegment};
 use crate::text::{SourceText, yaml};
 
@@ -223,7 +223,16 @@ fn get_or_insert_at<'v>(tree: &'v mut Value, parts: &[PathSegment<'_>]) -> Optio
     })
 }
 
-fn json(node: &YamlNode) -> Value {
+/// Writes a new document with the fields of `tree`.
+pub(crate) fn new_document(tree: &YamlNode) -> String {
+    let line = |YamlField { name, value, .. }: &YamlField| {
+        let name = YamlStyle::Flow.inline(&name.as_str().into());
+        [name, ":".to_owned(), YamlStyle::Block.after_marker(&json(value), "", false), "\n".to_owned()].concat()
+    };
+    tree.fields().iter().map(line).collect()
+}
+
+pub(crate) fn json(node: &YamlNode) -> Value {
     match &node.data {
         YamlValue::Null => Value::Null,
         YamlValue::Bool(value) => (*value).into(),

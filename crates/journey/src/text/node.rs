@@ -55,6 +55,12 @@ impl YamlNode {
         self.field(name).map(|field| &field.value)
     }
 
+    /// Like [`Self::get`], to change the value.
+    pub fn get_mut(&mut self, name: &str) -> Option<&mut Self> {
+        let YamlValue::Map(fields) = &mut self.data else { return None };
+        fields.iter_mut().find(|field| field.name == name).map(|field| &mut field.value)
+    }
+
     /// Returns the fields of a map, or an empty slice for any other value.
     pub fn fields(&self) -> &[YamlField] {
         match &self.data {

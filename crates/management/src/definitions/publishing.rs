@@ -30,7 +30,7 @@ impl DefinitionService {
             request.finished = Box::pin(self.journeys.finished_broadcasts()).await;
         }
         let mut report = self.definitions.apply(&request).await?;
-        self.journeys.count_outdated(&mut report.consequences).await;
+        self.journeys.warn_about_running(&mut report.consequences).await;
         if !request.dry_run {
             report.pending = self.wait_for_adoption(report.version, request.wait).await;
         }

@@ -1,10 +1,9 @@
-//! The warnings about a publish that need the statistics of shards. They are left out if a shard takes too long.
+//! The warnings about a publish that need the statistics of shards.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::definitions::requests::{ApplyReport, ApplyRequest, OutdatedSteps, PublishConsequences};
-use baton_model::plural::counted;
+use baton_control::definitions::requests::{ApplyReport, ApplyRequest, PublishConsequences};
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::deadline::CallDeadline;
 use baton_wire::pb::v1 as pb;
@@ -21,7 +20,7 @@ impl JourneyService {
         request.received_names =
             Box::pin(self.event_names(CallDeadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
         let mut report = Box::pin(self.definitions.apply(&request)).await?;
-        self.count_outdated(&mut report.consequences).await;
+        self.warn_about_running(&mut report.consequences).await;
         self.omit_finished_broadcasts(&mut report).await;
         Ok(report)
     }
@@ -37,26 +36,17 @@ impl JourneyService {
         }
     }
 
-    /// Adds a warning for each journey with customers who keep an earlier text.
-    pub(crate) async fn count_outdated(&self, consequences: &mut PublishConsequences) {
-        if consequences.outdated.is_empty() {
+    /// Adds the warnings about those journeys that customers are still in.
+    pub(crate) async fn warn_about_running(&self, consequences: &mut PublishConsequences) {
+        if consequences.if_running.is_empty() {
             return;
         }
         let request = pb::StatsRequest { by: vec![pb::Dimension::Step.into()], ..Default::default() };
-        let Ok(stats) = Box::pin(self.stats_across_shards(CallDeadline::after(WAIT_MAX), &request)).await else {
-            return;
-        };
-        for OutdatedSteps { journey, steps, mut warning } in std::mem::take(&mut consequences.outdated) {
-            let rows = || stats.rows.iter().filter(|row| row.journey == journey.as_str());
-            let messages: u64 = rows().filter(|row| steps.contains(&row.step)).map(pending_messages).sum();
-            let enrolments: u64 = rows().map(|row| row.waiting).sum();
-            if messages + enrolments > 0 {
-                warning.message = format!(
-                    "{} and {} of `{journey}` keep the old text: to correct them, {}",
-                    counted(messages, "waiting message"),
-                    counted(enrolments, "enrolment"),
-                    warning.message
-                );
+        let stats = Box::pin(self.stats_across_shards(CallDeadline::after(WAIT_MAX), &request)).await.ok();
+        for (journey, warning) in std::mem::take(&mut consequences.if_running) {
+            let is_running =
+                |row: &pb::Figures| row.journey == journey.as_str() && row.waiting + pending_messages(row) > 0;
+            if stats.as_ref().is_none_or(|stats| stats.rows.iter().any(is_running)) {
                 consequences.warnings.push(warning);
             }
         }

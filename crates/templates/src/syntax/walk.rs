@@ -11,6 +11,10 @@ use crate::syntax::node::{LiquidBody, LiquidNode, LoopOffset, LoopTag, RenderTag
 pub(crate) enum SyntaxItem<'a> {
     /// A name to which the template gives a value.
     Assigned(&'a Arc<str>),
+    /// An `assign` tag, after its name.
+    Assignment(&'a str, &'a FilteredExpression),
+    /// A loop, after the name of its item.
+    Loop(&'a LoopTag),
     Path(&'a LiquidPath),
     Filtered(&'a FilteredExpression),
     Comparison(&'a LiquidComparison),
@@ -31,6 +35,7 @@ fn node<'a>(node: &'a LiquidNode, visit: Visitor<'_, 'a>) {
         LiquidNode::Output(value) => filtered(value, visit),
         LiquidNode::Assign(name, value) => {
             visit(SyntaxItem::Assigned(name));
+            visit(SyntaxItem::Assignment(name, value));
             filtered(value, visit);
         }
         LiquidNode::Capture(name, body) => {
@@ -64,6 +69,7 @@ fn node<'a>(node: &'a LiquidNode, visit: Visitor<'_, 'a>) {
 
 fn looping<'a>(each: &'a LoopTag, visit: Visitor<'_, 'a>) {
     visit(SyntaxItem::Assigned(&each.name));
+    visit(SyntaxItem::Loop(each));
     let offset = if let LoopOffset::At(offset) = &each.offset { Some(offset) } else { None };
     let values = [Some(&each.list), each.limit.as_ref(), offset, each.columns.as_ref()];
     values.into_iter().flatten().for_each(|value| expression(value, visit));

@@ -28,7 +28,7 @@ blocks:
   - products:
       catalog: teas
       recent: {event: Order Completed, items: event.properties.tea, within: 30d, fallback: [rooibos]}
-  - {button: Taste them, link: 'https://shop.example/teas?message={{ message.id }}'}
+  - {button: Taste them, link: '{{ values.shop_url }}/teas?message={{ message.id }}'}
 ---
 {kind: Template, id: confirm, subject: Please confirm, text: '{{ message.journey }}: {{ message.confirm_url }}'}
 ---

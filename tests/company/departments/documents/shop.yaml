@@ -71,3 +71,7 @@ id: back-in-stock
 category: transactional
 entry: {event: Tea Restocked}
 steps: [{id: send, message: {channel: email, template: back}}]
+---
+{kind: Values, id: default, values: {shop_url: 'https://shop.example'}}
+---
+{kind: EventAliases, id: default, aliases: {Order Placed: {was: Order Completed}}}

@@ -89,7 +89,7 @@ fn is_silent_receipt(turn: &Turn<'_>, records: &[DecisionRecord], enrolled: &Enr
 pub(super) fn end_without_key(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<EventWarning> {
     let looks_for_event = |enrolment: &Enrolment| {
         let journey = turn.journey_of(enrolment)?;
-        let is_named = |pattern: &EventPattern| pattern.match_key && pattern.event == event.name;
+        let is_named = |pattern: &EventPattern| pattern.match_key && turn.is_named_by(event, pattern);
         let is_sought = journey.exit_events().any(is_named) || awaited_events(&journey, enrolment).any(is_named);
         is_sought.then_some(journey)
     };

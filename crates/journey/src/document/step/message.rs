@@ -49,7 +49,9 @@ pub struct MessageDocument {
     /// How long the message stays in an inbox.
     #[serde(default)]
     pub expires_after: Option<CalendarSpan>,
-    /// The template to render.
+    /// The id of the template to render, or the fields of a template that only this step uses. Its `id` then defaults
+    /// to the ids of the journey and the step, as in `welcome-send`.
+    #[schemars(schema_with = "crate::schema::id_or_template")]
     pub template: TemplateId,
     /// The values of the template's variables, by name. Every variable without a default needs one.
     #[serde(default)]

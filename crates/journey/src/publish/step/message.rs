@@ -382,7 +382,7 @@ fn topic(
             cx.error(path, "a marketing message needs a topic: add `topic` to the message or to the journey");
         }
         if cx.journey.purpose.is_none() {
-            cx.error(path, "a marketing message needs a purpose: add `purpose` to the journey");
+            cx.error(path, "a marketing message needs a purpose: add `purpose` to its topic or to the journey");
         }
     }
     let known = topic.as_ref().and_then(|topic| taxonomy.topics.get(topic));

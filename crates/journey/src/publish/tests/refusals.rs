@@ -31,6 +31,14 @@ fn no_example_is_refused() {
 }
 
 #[test]
+fn health_says_how_many_documents_it_does_not_list() {
+    let segment = |id| format!("{{kind: Segment, id: s{id}, rule: {{message: {{within: 900d}}}}}}\n---\n");
+    let set = publish_files(&[("t.yaml", &(0..23).map(segment).collect::<String>())]).unwrap();
+    let listed = stored_refusals(&set, history(), Timestamp::UNIX_EPOCH);
+    assert_eq!(listed[20..], ["3 further documents could not be published today either"]);
+}
+
+#[test]
 fn a_variant_that_runs_into_the_messages_of_another_is_refused() {
     let split = "split: {experiment: e, variants: [{id: x, weight: 0.5, then: a}, {id: y, weight: 0.5, then: b}]}";
     let send = "message: {channel: sms, role: urgent, template: plain}";
