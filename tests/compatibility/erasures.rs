@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use baton_customer::{Customer, CustomerHead, HistoryInput, HistoryRow, SectionSet, StoredCustomer, StoredSections};
 use baton_model::access::{ApiKey, KeyHash, Keyring, Role};
-use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
+use baton_model::erasure::{
+    ErasureId, ExportedTombstone, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone,
+};
 use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
 use baton_model::suppression::{AddressLink, SuppressionCause, SuppressionScope};
@@ -79,12 +81,20 @@ fn tombstones_and_returns_match_golden_bytes() {
 #[test]
 fn an_exported_erasure_with_links_matches_golden_bytes() {
     let full = full_tombstone();
-    let links = vec![AddressLink { kind: ChannelKind::Email, key: 1, until: at(1), linked_at: at(3) }];
-    let record = erasures::encode_exported(&full, &links);
+    let link = AddressLink { kind: ChannelKind::Email, key: 1, until: at(1), linked_at: None };
+    let exported = ExportedTombstone {
+        tombstone: full.clone(),
+        id_links: vec![link],
+        address_links: [(3, vec![AddressLink { linked_at: Some(at(3)), ..link }])].into(),
+        linked: full.addresses[..1].to_vec(),
+    };
+    let record = erasures::encode_exported(&exported);
     let written = vec![text(&RowWrite { key: "record".into(), value: Some(record.clone()) })];
     assert_eq!(written, golden("exported-erasure-2.txt", &written));
-    assert_eq!(erasures::decode_exported(&record).unwrap(), (full.clone(), links));
-    assert_eq!(erasures::decode_exported(&erasures::encode(&full)).unwrap(), (full, Vec::new()));
+    assert_eq!(erasures::decode_exported(&record).unwrap(), exported);
+    let without_links = ExportedTombstone::from(full.clone());
+    assert_eq!(erasures::encode_exported(&without_links), erasures::encode(&full));
+    assert_eq!(erasures::decode_exported(&erasures::encode(&full)).unwrap(), without_links);
 }
 
 #[test]

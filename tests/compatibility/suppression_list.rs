@@ -116,12 +116,7 @@ fn the_record_of_an_id_matches_golden_bytes() {
         |scope, opt_out| SuppressionChange::Own(ListKey(1), OwnStatement { scope, at: Timestamp::UNIX_EPOCH, opt_out });
     let scopes = [SuppressionScope::Marketing, SuppressionScope::Purpose("ads".parse().unwrap())];
     let mut changes = Vec::from(scopes.map(|scope| own(scope, Some(StatementBasis::Live))));
-    let links = vec![AddressLink {
-        kind: ChannelKind::Sms,
-        key: 2,
-        until: Timestamp::UNIX_EPOCH,
-        linked_at: Timestamp::UNIX_EPOCH,
-    }];
+    let links = vec![AddressLink { kind: ChannelKind::Sms, key: 2, until: Timestamp::UNIX_EPOCH, linked_at: None }];
     changes.extend([own(SuppressionScope::Marketing, None), rows::id_links_change(ListKey(1), links.clone())]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());

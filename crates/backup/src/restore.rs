@@ -9,6 +9,7 @@ mod search;
 
 use std::collections::BTreeMap;
 
+use baton_model::format::DataFormat;
 use baton_wire::pb::admin::v1 as admin;
 use futures::TryStreamExt;
 use futures::stream::{self, StreamExt};
@@ -64,7 +65,7 @@ impl RestoreInput {
         let supplement = base.supplement(options.identity).await?;
         let mut erasures = ErasureSet::default();
         for file in options.further.iter().filter_map(StoreAddress::as_file) {
-            erasures.add_file(file)?;
+            erasures.add_file(file, DataFormat(options.target.format))?;
         }
         let search::Findings { mut copies, archives, mut unreadable } = CopySearch::run(&base, options).await?;
         copies.sort_by_key(DataCopy::time);

@@ -25,7 +25,7 @@ mod screening;
 mod stating_customer;
 pub(crate) mod writing;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -52,12 +52,14 @@ use tokio::sync::{Mutex, mpsc, watch};
 
 use self::broadcasts::SharedAddresses;
 use self::freshness::ListFreshness;
+use self::links::LinkReader;
 use self::lookups::QueuedLookup;
 use self::notices::QueuedNotice;
 use self::writing::QueuedWrite;
 use crate::system::SystemGroup;
 
 pub use self::group::LIST_GROUP;
+pub use self::links::LinkedAddresses;
 pub use self::migration::statement_from_opt_out;
 pub use self::notices::CustomerNotice;
 pub use self::screening::ScreeningRefusal;
@@ -103,6 +105,17 @@ struct RecipientKeys {
     of_id: Option<SuppressionRecord>,
     own: Vec<ListKey>,
     former: BTreeMap<ListKey, Timestamp>,
+}
+
+impl RecipientAddresses {
+    /// Leaves out the numbers of other countries that have the same national digits, which are other people's.
+    #[must_use]
+    pub fn without_similar_numbers(mut self) -> Self {
+        for destination in self.own.iter_mut().chain(self.former.iter_mut().map(|(destination, _)| destination)) {
+            destination.national_digits.clear();
+        }
+        self
+    }
 }
 
 /// A bounded queue of work for a background task.
@@ -172,9 +185,8 @@ impl ListHasher {
         destination: &DestinationAddress,
     ) -> Result<Vec<SuppressionRecord>, ReadRowError> {
         let keys = self.keys(records, destination)?;
-        keys.into_iter()
-            .filter_map(|key| links::completed_record(records, key, &mut BTreeSet::new()).transpose())
-            .collect()
+        let mut reader = LinkReader::new(records, destination.address.kind);
+        keys.into_iter().filter_map(|key| reader.record(key, Timestamp::MAX).transpose()).collect()
     }
 
     /// Reads the records of a recipient's id, and of their current and former addresses.
@@ -185,13 +197,12 @@ impl ListHasher {
     ) -> Result<RecipientSuppressions, ReadRowError> {
         let RecipientKeys { of_id, own, former } = self.recipient_keys(records, addresses)?;
         let mut listed = RecipientSuppressions { of_id, lacks_authors: addresses.lacks_authors, ..Default::default() };
-        // The person's own former addresses apply as such, so that their own opt-in reverses the entries.
-        let read = |key| links::completed_record(records, key, &mut former.keys().copied().collect());
+        let mut reader = LinkReader::new(records, addresses.kind).beside(&former);
         for key in own {
-            listed.own.extend(read(key)?);
+            listed.own.extend(reader.record(key, Timestamp::MAX)?);
         }
         for (key, until) in &former {
-            listed.former.extend(read(*key)?.map(|record| record.as_of(*until)));
+            listed.former.extend(reader.record(*key, *until)?);
         }
         Ok(listed)
     }
@@ -199,12 +210,11 @@ impl ListHasher {
     /// Returns the [tags](ListKey::tag) (shortened keys) of the addresses that [`Self::listed`] reads.
     pub fn tags(&self, records: &dyn Records, addresses: &RecipientAddresses) -> Result<Vec<u32>, ReadRowError> {
         let RecipientKeys { own: mut keys, former, .. } = self.recipient_keys(records, addresses)?;
-        keys.extend(former.into_keys());
-        let mut linked = BTreeSet::new();
-        for key in &keys {
-            links::completed_record(records, *key, &mut linked)?;
+        let mut reader = LinkReader::new(records, addresses.kind).beside(&former);
+        for (key, until) in keys.iter().map(|key| (key, &Timestamp::MAX)).chain(&former) {
+            reader.record(*key, *until)?;
         }
-        keys.extend(linked);
+        keys.extend(former.keys().copied().chain(reader.linked_keys()));
         for destination in addresses.own.iter().chain(addresses.former.iter().map(|(destination, _)| destination)) {
             keys.extend(
                 destination.national_digits.iter().map(|digits| self.national(destination.address.kind, digits)),

@@ -11,10 +11,11 @@ use std::str::FromStr;
 
 use jiff::Timestamp;
 
+use crate::format::DataFormat;
 use crate::ids::{Run, Slot};
 use crate::permission::{Preference, PreferenceStatement};
 use crate::profile::{Consent, Subscription};
-use crate::suppression::{SuppressionCause, SuppressionScope};
+use crate::suppression::{AddressLink, SuppressionCause, SuppressionScope};
 use crate::text_id::{CustomerId, Owner, PurposeId, TopicId};
 
 /// The id of a customer's tombstone, printed as 35 hexadecimal digits. Ids sort by shard.
@@ -49,6 +50,19 @@ pub struct Tombstone {
     pub tokens: Vec<u128>,
     /// Set if retention erases the customer.
     pub expiry: Option<RetentionExpiry>,
+}
+
+/// A tombstone with the links of its erasure, for a restore that has no later copy of the suppression list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExportedTombstone {
+    /// The tombstone as it is stored.
+    pub tombstone: Tombstone,
+    /// The links of its id.
+    pub id_links: Vec<AddressLink>,
+    /// The links of its addresses, by the key of the address that has them.
+    pub address_links: BTreeMap<u128, Vec<AddressLink>>,
+    /// The addresses that the id links to, with the entries that follow it.
+    pub linked: Vec<HashedAddress>,
 }
 
 /// The details of an automatic erasure after inactivity.
@@ -153,6 +167,22 @@ impl Tombstone {
             newer.kept.add(&older.kept);
         }
         newer
+    }
+}
+
+impl ExportedTombstone {
+    /// Returns the oldest data format whose suppression list can store it.
+    pub fn format(&self) -> DataFormat {
+        let mut opt_outs = self.tombstone.addresses.iter().flat_map(|address| &address.opt_outs);
+        let has_purpose = opt_outs.any(|opt_out| matches!(opt_out.scope, SuppressionScope::Purpose(_)));
+        let has_links = !self.id_links.is_empty() || !self.address_links.is_empty();
+        if has_purpose || has_links { DataFormat::LISTED_OPT_OUTS } else { DataFormat::OLDEST }
+    }
+}
+
+impl From<Tombstone> for ExportedTombstone {
+    fn from(tombstone: Tombstone) -> Self {
+        Self { tombstone, id_links: Vec::new(), address_links: BTreeMap::new(), linked: Vec::new() }
     }
 }
 

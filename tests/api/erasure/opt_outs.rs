@@ -6,8 +6,11 @@ use serde_json::{Value, json};
 use tests::caller::TestCaller;
 use tests::curl::curl;
 
-use super::{CustomerFixture, PUBLIC_URL, columns, did, items, subscription, text, with_default_email, with_email};
-use crate::harness::{apply, eventually};
+use super::{
+    CustomerFixture, DOCUMENTS, MONDAY, PUBLIC_URL, columns, did, items, subscription, text, with_default_email,
+    with_email,
+};
+use crate::harness::{apply, eventually, identify};
 
 /// The outcome of a message to an address on the suppression list.
 const SUPPRESSED: &str = "failed suppression_list";
@@ -98,9 +101,9 @@ async fn entries_of_the_suppression_list_keep_applying_but_are_no_longer_readabl
 }
 
 /// Runs steps for one customer, and returns the topics that they are refused in the end. `at NAME` gives them that
-/// address, `to TOPIC` subscribes them, `as NAME` continues with another id, and `return` erases and allows the id. Any
-/// other step is a command, in which `@` ends the name of an address.
-async fn refused_after(fixture: &CustomerFixture, first_id: &str, steps: &str) -> String {
+/// address, `to TOPIC` subscribes them, `as NAME` continues with another id, `erase` erases the id, and `return` also
+/// allows it. Any other step is a command, in which `@` ends the name of an address.
+pub(super) async fn refused_after(fixture: &CustomerFixture, first_id: &str, steps: &str) -> String {
     let domain = format!("@{first_id}.example");
     let mut id = first_id.to_owned();
     for (number, step) in steps.split("; ").enumerate() {
@@ -109,6 +112,7 @@ async fn refused_after(fixture: &CustomerFixture, first_id: &str, steps: &str) -
             ("at", name) => fixture.ingest(unique(with_email(&id, &format!("{name}{domain}")))).await,
             ("to", topic) => fixture.ingest(unique(subscription(&id, topic, "subscribed"))).await,
             ("as", name) => id = format!("{first_id}-{name}"),
+            ("erase", "") => drop(fixture.erase(&id).await),
             ("return", options) => {
                 fixture.erase(format!("{id} {options}").trim_end()).await;
                 fixture.run(&format!("customer allow {id}")).await;
@@ -131,6 +135,10 @@ async fn an_entry_follows_an_erased_person_until_it_is_lifted_or_reversed() {
         ("at x; add x@; return; at y; lift x@", ""),
         ("at x; add x@; to *; return; at y", ALL),
         ("at x; return --suppress; at y", ALL),
+        ("at x; erase; return --suppress; at y", ALL),
+        ("at x; return; return --suppress; at y", ALL),
+        ("at x; erase; return --suppress; at y; lift x@", ""),
+        ("at x; return --suppress; lift x@ --scope everything; return --suppress; at y", ALL),
         // The last address inherits from the former one.
         ("at x; add x@; at y; return; at y", ALL),
         ("at x; add x@; at y; return; at y; lift x@", ""),
@@ -139,6 +147,8 @@ async fn an_entry_follows_an_erased_person_until_it_is_lifted_or_reversed() {
         ("at x; add x@; at y; return; as new; at y; at z", ALL),
         ("at x; add x@; at y; return; as new; at y; return; at z", ALL),
         ("at x; add x@; at y; return; as new; at y; at z; return; as third; at z", ALL),
+        ("as a; at x; add x@; at y; return; as b; at y; at z; as a; at y; return; as b", ALL),
+        ("as b; at x; at y; as a; at x; add x@; at y; return; as b", ALL),
         ("at x; add x@; at y; return; as new; at y; lift x@", ""),
         ("at x; add x@; at y; return; as new; at y; lift y@", ""),
     ];
@@ -150,15 +160,39 @@ async fn an_entry_follows_an_erased_person_until_it_is_lifted_or_reversed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_complaint_after_the_erasure_follows_the_id_until_it_is_lifted() {
+async fn in_format_10_suppress_does_not_hide_an_earlier_entry_from_the_erased_id() {
+    let fixture = CustomerFixture::configured(2, MONDAY, "cluster.format_max = 10").await;
+    apply(&fixture.node, DOCUMENTS).await;
+    assert_eq!(refused_after(&fixture, "finn", "at x; add x@; return --suppress; at y").await, "news offers");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_number_of_an_erased_customer_inherits_on_each_type_of_channel() {
+    let fixture = CustomerFixture::start().await;
+    for (kind, former, last) in [("sms", "+12025550101", "+12025550102"), ("whatsapp", "+12025550103", "+12025550104")]
+    {
+        fixture.ingest([identify(kind, "former", &json!({"phone": former}))]).await;
+        fixture.run(&format!("suppression add {former} --type {kind} --cause stop")).await;
+        fixture.ingest([identify(kind, "last", &json!({"phone": last}))]).await;
+        fixture.erase(kind).await;
+        let listed = fixture.json(&format!("suppression list {last} --type {kind}")).await;
+        assert_eq!(columns(&listed["suppressions"], &["scope"]), json!([["marketing"]]), "{kind}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_complaint_after_the_erasure_follows_the_id_and_the_last_address_until_it_is_lifted() {
     let fixture = CustomerFixture::start().await;
     fixture.ingest([with_email("finn", "x@finn.example"), did("finn", "Asked")]).await;
     let offer = fixture.deliveries().remove(0);
+    fixture.ingest([with_email("finn", "y@finn.example")]).await;
     fixture.erase("finn").await;
     fixture.run(&format!("message report finn {} complained", text(&offer["send_id"]))).await;
     fixture.run("customer allow finn").await;
-    assert_eq!(refused_after(&fixture, "finn", "at y").await, "news offers");
+    assert_eq!(refused_after(&fixture, "finn", "at z").await, "news offers");
+    assert_eq!(refused_after(&fixture, "finn", "as new; at y").await, "news offers");
     assert_eq!(refused_after(&fixture, "finn", "lift x@").await, "");
+    assert_eq!(refused_after(&fixture, "finn", "as new").await, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

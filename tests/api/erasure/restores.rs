@@ -4,9 +4,12 @@ use std::fs;
 
 use serde_json::{Value, json};
 
+use super::opt_outs::refused_after;
 use super::{
-    CustomerFixture, FRIDAY, THURSDAY, TUESDAY, columns, did, subscription, text, with_default_email, with_email,
+    CustomerFixture, DOCUMENTS, FRIDAY, MONDAY, THURSDAY, TUESDAY, columns, did, subscription, text,
+    with_default_email, with_email,
 };
+use crate::harness::apply;
 
 /// Takes a backup next to the earlier ones, and returns its path.
 async fn back_up(fixture: &CustomerFixture) -> String {
@@ -114,6 +117,34 @@ async fn a_file_supplies_a_complaint_that_came_after_the_erasure_and_the_backup(
     new.run("customer allow finn").await;
     assert_eq!(new.first_outcome("finn", "new@example.org", "Asked").await, "failed suppression_list");
     assert_eq!(new.first_outcome("other", "finn@example.org", "Asked").await, "failed suppression_list");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_supplies_the_links_of_ids_and_addresses_and_needs_their_format() {
+    const FORMAT_10: &str = "cluster.format_max = 10";
+    let oldest = CustomerFixture::configured(2, MONDAY, FORMAT_10).await;
+    apply(&oldest.node, DOCUMENTS).await;
+    let backup = back_up(&oldest).await;
+    let old = CustomerFixture::empty(2, TUESDAY).await;
+    restore(&old, &backup).await;
+    for id in ["finn", "hal"] {
+        refused_after(&old, id, "at x; add x@; at y; return; as new; at y").await;
+    }
+    let file = old.file("erasures.jsonl");
+    old.run(&format!("erasure export {file}")).await;
+    let arguments = format!("{backup} --erasures {file}");
+
+    let not_upgraded = CustomerFixture::configured(2, FRIDAY, FORMAT_10).await;
+    let refusal = not_upgraded.refusal(&format!("restore {arguments}")).await;
+    assert!(refusal.contains("needs data format 11"), "{refusal}");
+
+    let new = CustomerFixture::empty(2, FRIDAY).await;
+    // This entry is too late to follow Hal, so it cannot stand in for the one in the file.
+    new.run("suppression add x@hal.example").await;
+    restore(&new, &arguments).await;
+    assert_eq!(refused_after(&new, "hal", "at z").await, "news offers");
+    assert_eq!(refused_after(&new, "finn", "as new; at y").await, "news offers");
+    assert_eq!(refused_after(&new, "finn", "as new; lift x@").await, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

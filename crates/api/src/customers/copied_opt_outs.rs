@@ -1,8 +1,8 @@
 //! While the cluster has data format 10, the suppression list has neither a customer's opt-outs nor links. Subscribers
-//! at the customer's addresses, and the tombstone of an erased customer, get copies instead.
+//! at the customer's addresses, and the tombstone and last addresses of an erased customer, get copies instead.
 
 use baton_customer::opt_out_event;
-use baton_model::erasure::RetainedState;
+use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState};
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::{ALL_TOPICS, Consent, Profile, StatedFact, Subscription};
 use baton_model::suppression::{BY_OTHER_ID, SuppressionScope};
@@ -51,6 +51,14 @@ impl CustomerService {
             }
         }
         Ok(kept)
+    }
+}
+
+/// Adds each opt-out to the address that has its key.
+pub(super) fn add_opt_outs(addresses: &mut [HashedAddress], opt_outs: &[(u128, RetainedOptOut)]) {
+    for address in addresses {
+        let own = opt_outs.iter().filter(|(key, _)| *key == address.key);
+        address.opt_outs.extend(own.map(|(_, opt_out)| opt_out.clone()));
     }
 }
 

@@ -15,6 +15,7 @@ use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::{HashedAddress, RetainedState, RetentionExpiry, Tombstone};
 use baton_model::ids::DefinitionsVersion;
+use baton_model::permission::CustomerRecipient;
 use baton_model::profile::ALL_TOPICS;
 use baton_model::suppression::DestinationAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
@@ -38,9 +39,9 @@ use tokio::time::sleep;
 use tonic::{Code, Request};
 
 use self::inventory::ErasureInventory;
-use self::list::add_opt_outs;
 use super::CustomerService;
 use super::addresses::INTERNAL_CALL_MAX;
+use super::copied_opt_outs::add_opt_outs;
 
 /// How often, and how many times, a call checks whether the opt-outs of an older data format have been copied to the
 /// suppression list.
@@ -211,7 +212,9 @@ impl CustomerService {
         Box::pin(self.link_messages(&found)).await?;
         let mut addresses = self.hashed_addresses(&found).await?;
         let unlisted = Box::pin(self.unlisted_opt_outs(customer, &found.profile, &addresses, now)).await?;
-        add_opt_outs(&mut addresses, &unlisted);
+        let has_links = self.list.has_authors();
+        let copies = if has_links { &[] } else { &unlisted[..] };
+        add_opt_outs(&mut addresses, copies);
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
         let tokens = tokens.map(|(_, token)| hasher.token(token).0).collect();
         let kept = found.opt_outs;
@@ -226,6 +229,11 @@ impl CustomerService {
             None => new,
         };
         tombstone.kept.add(inherited);
+        if !has_links {
+            // This precedes `suppress`, whose entry would hide an earlier one with the same cause.
+            let person = CustomerRecipient { id: customer, profile: &found.profile };
+            tombstone.kept.add(&Box::pin(self.copy_listed_opt_outs(person)).await?);
+        }
         if found.is_corrupt {
             // The unreadable rows may have had an opt-out.
             tombstone.kept.unsubscribed.insert(ALL_TOPICS.parse().expect("the id is valid"), now);
@@ -234,9 +242,7 @@ impl CustomerService {
         // The list has the other opt-outs already, or has lifted them since an earlier erasure.
         let mut for_list = tombstone.clone();
         for_list.addresses.iter_mut().for_each(|address| address.opt_outs.clear());
-        if !self.list.has_authors() {
-            add_opt_outs(&mut for_list.addresses, &unlisted);
-        }
+        add_opt_outs(&mut for_list.addresses, copies);
         if request.suppress {
             if tombstone.suppressed_at.is_none() {
                 tombstone.suppress(now);
@@ -246,7 +252,8 @@ impl CustomerService {
         let shared = self.shared_addresses(customer, &tombstone).await?;
         self.list.erase(vec![for_list.clone()], shared.clone()).await.map_err(ClusterError::from)?;
         // This follows `suppress`, whose entries must be linked too.
-        let is_listed = Box::pin(self.link_addresses(customer, &found.profile, &unlisted, &mut tombstone)).await?;
+        let is_listed =
+            has_links && Box::pin(self.link_addresses(customer, &found.profile, &unlisted, &for_list)).await?;
         let has_opted_out =
             is_listed || found.profile.opt_outs().next().is_some() || tombstone.kept.statements("").next().is_some();
         if !customer.is_visitor() && (has_opted_out || cutoff.is_none()) {

@@ -3,10 +3,9 @@
 
 use baton_consensus::group::GroupHandle;
 use baton_control::suppression::ListHasher;
-use baton_model::erasure::{ErasureId, Tombstone};
+use baton_model::erasure::{ErasureId, ExportedTombstone, Tombstone};
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::initial_slots;
-use baton_model::suppression::AddressLink;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace};
@@ -24,8 +23,8 @@ use crate::string_or_empty;
 
 const LIST: &str = "erasures";
 
-/// A page ends once its tombstones name so many addresses, opt-outs and tokens, which take about 1 MB.
-const HASHES_MAX: usize = 15_000;
+/// A page ends once its records take so many bytes, so that it fits into a response.
+const PAGE_BYTES_MAX: usize = 1 << 20;
 
 impl CustomerService {
     pub(super) async fn erasures(
@@ -59,11 +58,11 @@ impl CustomerService {
         let here = |request: pb::ListErasuresRequest| async move {
             let view = self.erasure_view()?;
             let limit = page::size(request.page_size)?;
-            let read = move |records: &dyn Records| {
-                let (found, has_more) = read_page(records, request.in_progress, after, limit)?;
-                let erasures = found.iter().map(|tombstone| view.to_pb(records, tombstone));
-                Ok((erasures.collect::<Result<_, _>>()?, found.last().filter(|_| has_more).map(|last| last.id)))
-            };
+            if !request.in_progress && self.list.has_authors() {
+                // The records must have the links of every acknowledged erasure.
+                self.list.catch_up().await.map_err(ClusterError::from)?;
+            }
+            let read = move |records: &dyn Records| read_page(records, &view, request.in_progress, after, limit);
             let (erasures, last) = self.customers.served(shard)?.read(read).await?;
             let last = last.unwrap_or(ErasureId { slot: Slot(end - 1), hash: u128::MAX });
             let next = slot_after(last);
@@ -99,13 +98,14 @@ fn parse_cursor(
     parse().ok_or_else(page::invalid_token)
 }
 
-/// Reads a page of tombstones, and returns whether the shard has more.
+/// Reads a page of erasures. If the shard has more, also returns the id of the page's last one.
 fn read_page(
     records: &dyn Records,
+    view: &ErasureView,
     in_progress: bool,
     after: Option<ErasureId>,
     limit: usize,
-) -> Result<(Vec<Tombstone>, bool), ReadRowError> {
+) -> Result<(Vec<pb::Erasure>, Option<ErasureId>), ReadRowError> {
     let all: Box<dyn Iterator<Item = Result<Tombstone, ReadRowError>>> = if in_progress {
         let mut pending: Vec<_> =
             erasures::pending(records)?.into_values().filter(|one| Some(one.id) > after).collect();
@@ -115,16 +115,19 @@ fn read_page(
         Box::new(erasures::tombstones(records, after))
     };
     let mut found = Vec::new();
-    let mut hashes = 0;
+    let mut last = None;
+    let mut bytes = 0;
     for tombstone in all {
-        if found.len() == limit || hashes >= HASHES_MAX {
-            return Ok((found, true));
+        if found.len() == limit || bytes >= PAGE_BYTES_MAX {
+            return Ok((found, last));
         }
         let tombstone = tombstone?;
-        hashes += tombstone.tokens.len() + tombstone.addresses.iter().map(|it| 1 + it.opt_outs.len()).sum::<usize>();
-        found.push(tombstone);
+        let erasure = view.to_pb(records, &tombstone)?;
+        bytes += erasure.record.len();
+        found.push(erasure);
+        last = Some(tombstone.id);
     }
-    Ok((found, false))
+    Ok((found, None))
 }
 
 /// What is needed to find and show erasures.
@@ -141,9 +144,9 @@ impl ErasureView {
             let exported = ListHasher::with_links(list, tombstone.clone())?;
             Ok::<_, ReadRowError>((baton_jobs::syncs::outstanding_removals(list, tombstone)?, exported))
         };
-        let (outstanding_removals, (exported, links)) = match &self.list {
+        let (outstanding_removals, exported) = match &self.list {
             Some(list) => list.read_blocking(read)??,
-            None => (Vec::new(), (tombstone.clone(), Vec::new())),
+            None => (Vec::new(), tombstone.clone().into()),
         };
         let removed_at = receipts::removed_at(records, tombstone)?.filter(|_| outstanding_removals.is_empty());
         Ok(pb::Erasure {
@@ -155,7 +158,7 @@ impl ErasureView {
             allow_time: allowed.map(|(at, _)| instant::to_pb(*at)),
             allowed_by: string_or_empty(allowed.map(|(_, by)| by)),
             secret_id: self.hasher.secret_id(),
-            record: format!("{:x}", erasures::encode_exported(&exported, &links)),
+            record: format!("{:x}", erasures::encode_exported(&exported)),
             outstanding_removals,
             removal_time: removed_at.map(instant::to_pb),
             removal_deadline_time: removed_at
@@ -166,6 +169,6 @@ impl ErasureView {
 }
 
 /// Reads the `record` of an erasure.
-pub fn from_record(record: &str) -> Option<(Tombstone, Vec<AddressLink>)> {
+pub fn from_record(record: &str) -> Option<ExportedTombstone> {
     erasures::decode_exported(&hex::decode(record).ok()?).ok()
 }

@@ -163,8 +163,9 @@ impl MessageService {
         let is_listed = !reported.is_empty();
         if report.status != MessageStatus::Bounced {
             if is_listed && self.list.has_authors() {
-                self.list.link_reported(id, reported).await.map_err(unavailable)?;
-            } else if tombstone.allowed.is_none() || has_returned {
+                return self.list.link_reported(&tombstone, reported).await.map_err(unavailable);
+            }
+            if tombstone.allowed.is_none() || has_returned {
                 // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would
                 // create a customer.
                 let opt_out = self.email_opt_out(report);

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use baton_model::erasure::{ErasureId, Tombstone};
+use baton_model::erasure::{ErasureId, ExportedTombstone, Tombstone};
+use baton_model::format::DataFormat;
 use baton_storage::records::erasures;
 use futures::TryStreamExt;
 use jiff::Timestamp;
@@ -52,14 +53,21 @@ impl ErasureSet {
         Err(BackupError::new(BackupErrorKind::Refused, message, "run the command again without it"))
     }
 
-    pub(super) fn add_file(&mut self, file: &Path) -> Result<(), BackupError> {
+    /// Fails if a cluster with this format cannot store one of the erasures.
+    pub(super) fn add_file(&mut self, file: &Path, format: DataFormat) -> Result<(), BackupError> {
         let text = baton_text::read_file(file).map_err(|error| BackupError::file(file, &error))?;
         let source = file.display().to_string();
         for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
-            self.add_line(line.as_bytes(), &source).ok_or_else(|| {
+            let exported = self.add_line(line.as_bytes(), &source).ok_or_else(|| {
                 let message = format!("line {number} of {source} is not an erasure");
                 BackupError::new(BackupErrorKind::Refused, message, "pass a file from `baton erasure export`")
             })?;
+            let needed = exported.format();
+            if needed > format {
+                let message = format!("{source} needs data format {needed}, but the cluster uses data format {format}");
+                let advice = "finish upgrading the cluster first; `baton cluster status` shows its data format";
+                return Err(BackupError::new(BackupErrorKind::Refused, message, advice));
+            }
         }
         Ok(())
     }
@@ -79,12 +87,12 @@ impl ErasureSet {
         if is_valid { Ok(()) } else { Err(copy.backup.location.damage_error(&part.file, "a line is not an erasure")) }
     }
 
-    fn add_line(&mut self, line: &[u8], source: &str) -> Option<()> {
+    fn add_line(&mut self, line: &[u8], source: &str) -> Option<ExportedTombstone> {
         let ExportedErasure { secret_id, record } = serde_json::from_slice(line).ok()?;
-        let (tombstone, _) = erasures::decode_exported(&hex::decode(&record).ok()?).ok()?;
+        let exported = erasures::decode_exported(&hex::decode(&record).ok()?).ok()?;
         self.secrets.insert((secret_id, source.to_owned()));
-        self.add(&tombstone, record);
-        Some(())
+        self.add(&exported.tombstone, record);
+        Some(exported)
     }
 
     fn add(&mut self, tombstone: &Tombstone, record: String) {

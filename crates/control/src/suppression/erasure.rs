@@ -10,8 +10,8 @@ use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedSta
 use baton_model::ids::{SendId, Slot, WorkspaceId};
 use baton_model::permission::StatementBasis;
 use baton_model::suppression::{
-    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionCause,
-    SuppressionEntry, SuppressionScope, SuppressionStatement,
+    BY_ERASURE, CanonicalAddress, DestinationAddress, OptOutAuthor, OwnStatement, SuppressionAction, SuppressionEntry,
+    SuppressionScope, SuppressionStatement,
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -93,18 +93,16 @@ impl SuppressionList {
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
             for tombstone in &tombstones {
-                let links = rows::own_record(records, ListKey(tombstone.id.hash))?.map_or_default(|it| it.links);
                 for address in &tombstone.addresses {
                     let record = rows::record(records, ListKey(address.key))?;
                     if address.is_current && tombstone.expiry.is_none() {
                         changes.push(vec![SuppressionChange::MarkErased(ListKey(address.key))]);
                     }
-                    // The unsubscribes with the time of the erasure stand in for links that the list may lack.
-                    let is_linked = record.iter().flat_map(|record| &record.links).any(|link| links.contains(link));
+                    // A later entry does not stand in for it, because that does not follow an earlier holder.
                     let is_missing = |RetainedOptOut { cause, scope, at }: &&RetainedOptOut| {
-                        let known = record.as_ref().and_then(|record| record.entry(*cause, scope));
-                        !(is_linked && *cause == SuppressionCause::Unsubscribe && *at == tombstone.erased_at)
-                            && known.is_none_or(|known| known.at < *at || (known.at == *at && !known.is_active))
+                        let then = record.clone().unwrap_or_default().as_of(*at);
+                        let known = then.entry(*cause, scope);
+                        known.is_none_or(|known| known.at < *at || (known.at == *at && !known.is_active))
                     };
                     let missing = address.opt_outs.iter().filter(is_missing);
                     let mut address_changes: Vec<_> =

@@ -53,11 +53,14 @@ impl BackupService {
         let mut tombstones = BTreeMap::<ErasureId, Tombstone>::new();
         let mut all_links = Vec::new();
         for record in records {
-            let read = from_record(&record).filter(|(it, _)| self.system.topology().slots.owner(it.id.slot) == shard);
-            let (read, links) = read.ok_or_else(|| {
+            let read =
+                from_record(&record).filter(|it| self.system.topology().slots.owner(it.tombstone.id.slot) == shard);
+            let exported = read.ok_or_else(|| {
                 invalid_field("records", "has an erasure that is damaged or belongs to another shard")
             })?;
-            all_links.push((read.clone(), links));
+            self.system.check_format(exported.format())?;
+            let read = exported.tombstone.clone();
+            all_links.push(exported);
             let known = tombstones.remove(&read.id);
             tombstones.insert(read.id, known.into_iter().fold(read, Tombstone::merged));
         }

@@ -296,12 +296,19 @@ proptest! {
     }
 
     #[test]
-    fn copies_give_the_same_links_in_any_order(all in proptest::collection::vec((0..200_u128, 0..9_i64), 0..400)) {
-        let link = |&(key, second): &(u128, i64)| AddressLink { kind: ChannelKind::Email, key, until: at(second / 2), linked_at: at(second) };
+    fn copies_give_the_same_links_in_any_order_and_lose_none(
+        all in proptest::collection::vec((1..200_u128, 0..9_i64), 0..400),
+    ) {
+        let link = |&(key, second): &(u128, i64)| {
+            AddressLink { kind: ChannelKind::Email, key, until: at(second / 2), linked_at: Some(at(second)) }
+        };
         let copy = |some: &[_]| SuppressionRecord { links: some.iter().map(link).collect(), ..Default::default() };
         let links = joined(all.chunks(50).map(copy)).links;
         prop_assert_eq!(&joined(all.rchunks(7).map(copy)).links, &links);
-        prop_assert!(all.iter().map(link).all(|it| links.iter().all(|kept| kept.key != it.key || kept.until >= it.until)));
+        prop_assert!(links.len() <= links::LINKS_MAX + 1);
+        let unknown = links.iter().find(|it| it.key == AddressLink::UNKNOWN);
+        let is_covered = |it: AddressLink| unknown.is_some_and(|by| by.until >= it.until && by.linked_at >= it.linked_at);
+        prop_assert!(all.iter().map(link).all(|it| links.contains(&it) || is_covered(it)));
     }
 
     #[test]

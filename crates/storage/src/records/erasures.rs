@@ -7,9 +7,11 @@
 use std::collections::BTreeMap;
 
 use baton_customer::catch_up::addresses;
-use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
+use baton_model::erasure::{
+    ErasureId, ExportedTombstone, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone,
+};
+use baton_model::format::DataFormat;
 use baton_model::ids::Slot;
-use baton_model::suppression::AddressLink;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -18,16 +20,15 @@ use bytes::Bytes;
 use super::cluster::{VERSION, read_range, write};
 use super::key::{self, RowKind};
 use super::kinds::ErasureHandling;
-use super::layout::{
-    ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_struct,
-};
+use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 use super::scan::{CustomerIds, IdCursor};
 use super::{BacklogEvent, ReadRowError, receipts, stored_address_write};
 
-/// The layout version of an exported erasure whose id has links.
+/// The layout version of an exported erasure that needs data format 11.
 const VERSION_WITH_LINKS: u8 = 2;
 
 layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens, expiry });
+layout_struct!(ExportedTombstone { tombstone, id_links, address_links, linked });
 layout_struct!(RetentionExpiry { cutoff, is_first });
 layout_struct!(ErasureId { slot, hash });
 layout_struct!(RetainedState { runs_floor, denied, unsubscribed });
@@ -62,23 +63,17 @@ pub fn decode(bytes: &[u8]) -> Result<Tombstone, MalformedDataError> {
     decode_row(VERSION, bytes)
 }
 
-/// Encodes a tombstone with the links of its id, for a restore that has no later copy of the suppression list.
-pub fn encode_exported(tombstone: &Tombstone, links: &Vec<AddressLink>) -> Bytes {
-    if links.is_empty() {
-        return encode(tombstone);
+/// Encodes a tombstone for a backup or a file of erasures.
+pub fn encode_exported(exported: &ExportedTombstone) -> Bytes {
+    if exported.format() < DataFormat::LISTED_OPT_OUTS {
+        return encode(&exported.tombstone);
     }
-    encode_row_with(VERSION_WITH_LINKS, |out| {
-        tombstone.put(out);
-        links.put(out);
-    })
+    encode_row(VERSION_WITH_LINKS, exported)
 }
 
 /// Decodes the output of [`encode_exported`].
-pub fn decode_exported(bytes: &[u8]) -> Result<(Tombstone, Vec<AddressLink>), MalformedDataError> {
-    if bytes.first() == Some(&VERSION) {
-        return Ok((decode(bytes)?, Vec::new()));
-    }
-    decode_row_with(VERSION_WITH_LINKS, bytes, |input| Ok((Layout::take(input)?, Layout::take(input)?)))
+pub fn decode_exported(bytes: &[u8]) -> Result<ExportedTombstone, MalformedDataError> {
+    if bytes.first() == Some(&VERSION) { decode(bytes).map(Into::into) } else { decode_row(VERSION_WITH_LINKS, bytes) }
 }
 
 /// Returns the write that stores a tombstone.

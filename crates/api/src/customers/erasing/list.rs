@@ -1,10 +1,10 @@
 //! What an erasure needs from the suppression list: the records to conceal, and the opt-outs that must apply if the
 //! person returns, under their own id or another.
 
-use baton_control::suppression::StatingCustomer;
+use baton_control::suppression::{LinkedAddresses, StatingCustomer};
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState, Tombstone};
+use baton_model::erasure::{HashedAddress, RetainedOptOut, Tombstone};
 use baton_model::identity::IdentityStatus;
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::Profile;
@@ -78,23 +78,21 @@ impl CustomerService {
     }
 
     /// Lets the entries of the customer's addresses follow their id and the current addresses that have
-    /// [`Self::unlisted_opt_outs`]. Returns whether there are any entries.
+    /// [`Self::unlisted_opt_outs`]. `added` has the entries that the erasure has added. Returns whether there are any
+    /// entries.
     pub(super) async fn link_addresses(
         &self,
         id: &CustomerId,
         profile: &Profile,
         unlisted: &[(u128, RetainedOptOut)],
-        tombstone: &mut Tombstone,
+        added: &Tombstone,
     ) -> Result<bool, ClusterError> {
-        if !self.list.has_authors() {
-            let copies = self.copy_listed_opt_outs(CustomerRecipient { id, profile }).await?;
-            tombstone.kept.add(&copies);
-            return Ok(copies != RetainedState::default());
-        }
-        // The id of a sign-up returns only with the same address.
         let heirs = unlisted.iter().map(|(key, _)| *key).collect();
+        let suppressed = added.addresses.iter().filter(|it| !it.opt_outs.is_empty()).map(|it| it.key).collect();
+        let linked = LinkedAddresses { heirs, suppressed };
         let channels = self.address_channels();
-        Ok(!id.is_sign_up() && self.list.link_addresses(id.clone(), profile.clone(), &channels, heirs).await?)
+        // The id of a sign-up returns only with the same address.
+        Ok(!id.is_sign_up() && self.list.link_addresses(id.clone(), profile.clone(), &channels, linked).await?)
     }
 
     /// A shop may remove an address when it closes the account, and request the erasure afterwards. The last address
@@ -131,7 +129,7 @@ impl CustomerService {
         }
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         let mut unlisted = Vec::new();
-        for channel in [ChannelKind::Email, ChannelKind::Sms].map(Channel::placeholder) {
+        for channel in [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].map(Channel::placeholder) {
             let Some(own) = self.list.destination_of(&channel, &profile.trusted()) else { continue };
             let key = hasher.address(channel.kind, &own.address.text).0;
             let Some(address) = addresses.iter().find(|address| address.key == key) else { continue };
@@ -193,14 +191,6 @@ impl CustomerService {
         let shared =
             keys.into_iter().zip(holders).filter(|(_, holders)| holders.0.iter().any(|holder| holder != customer));
         Ok(shared.map(|(key, _)| key).collect())
-    }
-}
-
-/// Adds each opt-out to the address that has its key.
-pub(super) fn add_opt_outs(addresses: &mut [HashedAddress], opt_outs: &[(u128, RetainedOptOut)]) {
-    for address in addresses {
-        let own = opt_outs.iter().filter(|(key, _)| *key == address.key);
-        address.opt_outs.extend(own.map(|(_, opt_out)| opt_out.clone()));
     }
 }
 

@@ -49,7 +49,9 @@ pub fn entries_of(
             Some(RowKind::Suppression) => {
                 let old = parse(records.get(key)?.as_deref())?;
                 let mut new = parse(value.as_deref())?;
-                if old.entries != new.entries || (old.address != new.address && !new.entries.is_empty()) {
+                // A link changes what the address inherits, so syncs must look at its holders again.
+                let is_changed = old.entries != new.entries || old.links != new.links;
+                if is_changed || (old.address != new.address && !new.entries.is_empty()) {
                     new.conceal();
                     feed_entries.push(SuppressionFeedEntry::Address { key: last_hash(key)?, at, entries: new.entries });
                 }
