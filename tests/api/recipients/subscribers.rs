@@ -216,6 +216,23 @@ async fn a_sign_up_is_about_email_can_be_repeated_and_is_erased_with_its_custome
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_person_who_has_only_signed_up_is_erased_by_their_address() {
+    let shop = RecipientFixture::start(FORM).await;
+    shop.submit_form("ada@example.org").await;
+    eventually("the request to confirm", async || shop.received_so_far("ada@example.org").pop()).await;
+    let pending = shop.call("Message/List", &json!({"journey": "form"})).await["messages"][0]["customer_id"].take();
+    let erase = async |rest| shop.operator.try_run(&format!("customer erase --reason asked --address {rest}")).await;
+    assert!(erase("ben@example.org").await.unwrap_err().contains("no customer has the address"));
+    assert!(erase("Ada@example.org --dry-run").await.unwrap().contains("would erase 1 sign-up"));
+    assert!(shop.customer(pending.as_str().unwrap()).await.is_some());
+
+    assert!(erase("Ada@example.org --suppress").await.unwrap().contains("erased 1 sign-up"));
+    assert_eq!(shop.customer(pending.as_str().unwrap()).await, None);
+    shop.join("ada").await;
+    assert!(shop.trigger("ada", "offer-email").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn past_orders_and_recorded_choices_leave_a_subscriber_provisional() {
     let shop = RecipientFixture::start(FORM).await;
     let address = "ada@example.org";

@@ -10,6 +10,7 @@ mod same_address;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use baton_control::suppression::StatingCustomer;
 use baton_customer::{CustomerCommand, MergeCause, MergeStep};
 use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::address::{AddressKind, LookupAddress};
@@ -61,7 +62,7 @@ impl CustomerService {
             Box::pin(self.refuse_address(&customer)).await?;
             Box::pin(self.claim_stored_visitors(&customer)).await?;
         }
-        let pb::EraseCustomerResponse { erased_subscribers, remaining_customers, .. } =
+        let pb::EraseCustomerResponse { erased_subscribers, remaining_customers, sign_ups, .. } =
             Box::pin(self.erase_same_address(&request, &customer, by)).await?;
         let response = self.erase_id(request, by.owner()?, &customer, None, &RetainedState::default(), None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
@@ -70,7 +71,7 @@ impl CustomerService {
             )
             .into());
         }
-        Ok(pb::EraseCustomerResponse { erased_subscribers, remaining_customers, ..response })
+        Ok(pb::EraseCustomerResponse { erased_subscribers, remaining_customers, sign_ups, ..response })
     }
 
     /// An alias, or an id that waits to become one, refers to its primary, whose erasure or export covers all ids of
@@ -209,6 +210,14 @@ impl CustomerService {
         let now = to_millis(self.clock.now());
         Box::pin(self.restore_removed_addresses(&mut found)).await?;
         Box::pin(self.list_last_opt_outs(customer, &mut found)).await?;
+        // The id of an alias may be an address that the person has given up.
+        if let Some(name) = StatingCustomer::address_in_id(customer)
+            && request.suppress
+            && alias_of.is_none()
+            && found.current.is_empty()
+        {
+            found.add_current(&self.address_channels(), name, customer.as_str());
+        }
         Box::pin(self.link_messages(&found)).await?;
         let mut addresses = self.hashed_addresses(&found).await?;
         let unlisted = Box::pin(self.unlisted_opt_outs(customer, &found.profile, &addresses, now)).await?;

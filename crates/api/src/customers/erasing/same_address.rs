@@ -1,6 +1,7 @@
 //! Extends an erasure to what else is stored under the customer's addresses: provisional customers and pending
 //! sign-ups. This happens first, because nothing knows those addresses afterwards.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_model::address::{AddressKind, LookupAddress, is_email};
@@ -25,7 +26,7 @@ use crate::customers::CustomerService;
 use crate::customers::subscribers::{narrow_to_subscriber, other_holders};
 
 impl CustomerService {
-    /// Returns the fields of the response that name other customers.
+    /// Returns the fields of the response about other customers and sign-ups.
     pub(super) async fn erase_same_address(
         &self,
         request: &pb::EraseCustomerRequest,
@@ -38,10 +39,9 @@ impl CustomerService {
         let profile =
             self.customers.read(customer, move |records| Ok(profile_of(records, &id).unwrap_or_default())).await?;
         let mut emails = self.emails_of(&profile);
-        emails.extend(
-            LookupAddress::new(AddressKind::Email, customer.as_str())
-                .filter(|id| is_email(id.as_str()) && emails.is_empty()),
-        );
+        if emails.is_empty() && is_email(customer.as_str()) {
+            emails.extend(self.canonical_email(customer.as_str()));
+        }
         let phone = self.list.destination_of(&Channel::placeholder(ChannelKind::Sms), &profile);
         let phone = phone.and_then(|phone| LookupAddress::new(AddressKind::Phone, &phone.address.text));
         let addresses: Vec<_> = emails.iter().cloned().chain(phone).collect();
@@ -72,8 +72,10 @@ impl CustomerService {
                 }
             }
         }
+        let sign_ups = self.sign_ups(&emails).await?;
+        response.sign_ups = sign_ups.len() as u64;
         if !request.dry_run {
-            self.erase_sign_ups(&emails, customer, tombstone).await?;
+            self.erase_sign_ups(sign_ups, customer, tombstone).await?;
         }
         Ok(response)
     }
@@ -101,30 +103,37 @@ impl CustomerService {
     fn emails_of(&self, profile: &Profile) -> Vec<LookupAddress> {
         let written =
             LookupAddress::from_traits(AddressKind::Email, &profile.traits).into_iter().chain(profile.former_emails());
-        written
-            .filter_map(|email| self.list.destination(ChannelKind::Email, email.as_str(), &Fields::new()))
-            .filter_map(|destination| LookupAddress::new(AddressKind::Email, &destination.address.text))
-            .collect()
+        written.filter_map(|email| self.canonical_email(email.as_str())).collect()
+    }
+
+    fn canonical_email(&self, written: &str) -> Option<LookupAddress> {
+        let destination = self.list.destination(ChannelKind::Email, written, &Fields::new())?;
+        LookupAddress::new(AddressKind::Email, &destination.address.text)
+    }
+
+    async fn sign_ups(&self, emails: &[LookupAddress]) -> Result<BTreeSet<CustomerId>, RpcError> {
+        let mut ids = BTreeSet::new();
+        for email in emails {
+            let list = self.list.hasher().map_err(ClusterError::from)?.sign_up_list(email.as_str());
+            let request = pb::ListMembersRequest { list, page_size: 1_000, ..Default::default() };
+            let members = self.for_new_call().members(Request::new(request)).await?.members;
+            ids.extend(members.iter().filter_map(|it| it.customer_id.parse().ok()).filter(CustomerId::is_sign_up));
+        }
+        Ok(ids)
     }
 
     /// The sign-ups expire at once, which leaves their ids free for a new sign-up on the same day.
     async fn erase_sign_ups(
         &self,
-        emails: &[LookupAddress],
+        sign_ups: BTreeSet<CustomerId>,
         customer: &CustomerId,
         mut tombstone: Tombstone,
     ) -> Result<(), RpcError> {
         tombstone.erased_at = saturating_add(tombstone.erased_at, CLOCK_SKEW_MAX);
         tombstone.expiry = Some(RetentionExpiry { cutoff: tombstone.erased_at, is_first: true });
         tombstone.suppressed_at = None;
-        for email in emails {
-            let list = self.list.hasher().map_err(ClusterError::from)?.sign_up_list(email.as_str());
-            let request = pb::ListMembersRequest { list, page_size: 1_000, ..Default::default() };
-            for member in self.for_new_call().members(Request::new(request)).await?.members {
-                if let Some(id) = member.customer_id.parse().ok().filter(CustomerId::is_sign_up) {
-                    self.forget(&id, customer, tombstone.clone()).await?;
-                }
-            }
+        for id in sign_ups {
+            self.forget(&id, customer, tombstone.clone()).await?;
         }
         Ok(())
     }

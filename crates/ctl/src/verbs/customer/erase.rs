@@ -31,7 +31,7 @@ pub struct CustomerEraseArgs {
     /// ID of the customer
     #[arg(required_unless_present_any = ["file", "address"], conflicts_with_all = ["file", "address"])]
     customer_id: Option<String>,
-    /// Erase the one customer who has this email address or phone number
+    /// Erase the one customer who has this email address or phone number, or else its sign-ups
     #[arg(long, conflicts_with = "file")]
     address: Option<String>,
     /// CSV, JSON or .xlsx file that lists the customers to erase
@@ -72,7 +72,7 @@ impl CustomerEraseArgs {
             return self.erase_all(connection, self.read(file)?).await;
         }
         let customer = &match &self.address {
-            Some(address) => Holders::find_only(connection, address).await?,
+            Some(address) => self.id_for(connection, address).await?,
             None => self.customer_id.clone().unwrap_or_default(),
         };
         self.refuse_addresses(connection, &[customer.as_str()]).await?;
@@ -81,6 +81,7 @@ impl CustomerEraseArgs {
         let text = match (response.found, self.dry_run, earlier) {
             (true, true, _) => format!("would erase {customer}: {}", contents(&response)),
             (true, false, _) => format!("erased {customer}: {}", contents(&response)),
+            (false, ..) if response.sign_ups > 0 => format!("{customer} has only signed up, and is not a customer"),
             (false, true, None) => {
                 format!("nothing is stored for {customer}; erasing would reject future events for this ID")
             }
@@ -93,14 +94,31 @@ impl CustomerEraseArgs {
         Ok(CommandOutput::new(json::from_pb(&response), lines.join("\n")))
     }
 
-    /// A line for each other customer with the same address.
+    /// Returns the id to erase for an address. A person who has only signed up is no customer yet, and is erased under
+    /// the id that their confirmation would give them.
+    async fn id_for(&self, connection: &ClusterConnection, address: &str) -> Result<String, CliError> {
+        match Holders::find_only(connection, address).await {
+            Err(error) if error.exit == CliExit::NotFound && address.contains('@') => {
+                let Ok(id) = CustomerId::new(&address.trim().to_lowercase()) else { return Err(error) };
+                let preview = self.call(connection, id.as_str(), true).await?;
+                if preview.sign_ups > 0 && !preview.found { Ok(id.to_string()) } else { Err(error) }
+            }
+            found => found,
+        }
+    }
+
+    /// A line for the sign-ups, and one for each other customer with the same address.
     fn others(&self, response: &pb::EraseCustomerResponse) -> Vec<String> {
         let verb = if self.dry_run { "would also erase" } else { "also erased" };
         let erased = response.erased_subscribers.iter().map(|id| format!("{verb} the subscriber {id}"));
         let remaining = response.remaining_customers.iter().map(|id| {
             format!("warning: the customer {id} has the same address, and remains: erase them too if they are the same person")
         });
-        erased.chain(remaining).collect()
+        let sign_ups = (response.sign_ups > 0).then(|| {
+            let verb = if self.dry_run { "would erase" } else { "erased" };
+            format!("{verb} {}", counted(response.sign_ups, "sign-up"))
+        });
+        sign_ups.into_iter().chain(erased).chain(remaining).collect()
     }
 
     /// Erases an id. If it is unknown but a visitor has it as their anonymous id, also returns a hint about that
@@ -183,6 +201,7 @@ impl CustomerEraseArgs {
             sum.erased_subscribers.extend(response.erased_subscribers);
             sum.remaining_customers
                 .extend(response.remaining_customers.into_iter().filter(|id| !ids.contains(id.as_str())));
+            sum.sign_ups += response.sign_ups;
             sum.events += response.events;
             sum.enrolments += response.enrolments;
             sum.pending_messages += response.pending_messages;
@@ -208,6 +227,9 @@ impl CustomerEraseArgs {
             if !ids.is_empty() {
                 value[name] = ids.into();
             }
+        }
+        if sum.sign_ups > 0 {
+            value["sign_ups"] = sum.sign_ups.into();
         }
         Ok(CommandOutput::new(value, lines.join("\n")))
     }
