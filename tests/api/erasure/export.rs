@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use serde_json::{Value, json};
 
+use super::opt_outs::refused_after;
 use super::{CustomerFixture, TUESDAY, columns, did, items, subscription, text, with_default_email};
 use crate::harness::{apply, identify, track};
 
@@ -88,6 +89,17 @@ async fn an_export_has_every_section_and_every_page() {
         assert_eq!(fixture.lookup(&format!("customer export {customer} {file}")).await, None);
         assert!(!fs::exists(file).unwrap(), "{customer}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_export_has_the_entries_that_follow_the_person_and_no_later_ones() {
+    let fixture = CustomerFixture::start().await;
+    let steps = "at x; add x@ --cause complaint; return; at y; add y@; at z; add x@ --cause stop; add y@ --cause stop";
+    refused_after(&fixture, "finn", steps).await;
+    let file = fixture.file("finn.json");
+    fixture.run(&format!("customer export finn {file}")).await;
+    let export: Value = fs::read_to_string(&file).unwrap().parse().unwrap();
+    assert_eq!(sorted(&export["suppressions"], "cause"), ["complaint", "manual"]);
 }
 
 /// Exports Finn's events, and returns the path and the contents of the file.

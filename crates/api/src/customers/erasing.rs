@@ -18,11 +18,9 @@ use baton_model::erasure::{HashedAddress, RetainedState, RetentionExpiry, Tombst
 use baton_model::ids::DefinitionsVersion;
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::ALL_TOPICS;
-use baton_model::suppression::DestinationAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_model::time::{saturating_add, to_millis};
-use baton_model::value::Fields;
 use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
@@ -321,16 +319,6 @@ impl CustomerService {
         let library = self.definitions.newest();
         let chats = library.current().taxonomy.channels.values().filter(|channel| channel.kind == ChannelKind::Chat);
         usual.chain(chats.cloned()).collect()
-    }
-
-    /// Where a message to the address goes, without the numbers of other countries that have the same national digits.
-    pub(super) fn own_destination(
-        &self,
-        kind: ChannelKind,
-        written: &str,
-        country: &Fields,
-    ) -> Option<DestinationAddress> {
-        Some(DestinationAddress { national_digits: Vec::new(), ..self.list.destination(kind, written, country)? })
     }
 
     async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, RpcError> {

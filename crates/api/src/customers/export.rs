@@ -4,7 +4,7 @@
 use baton_customer::{Customer, MergeClaim, RenderInputs};
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{SendId, ShardId};
-use baton_model::profile::Profile;
+use baton_model::permission::CustomerRecipient;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
 use baton_ports::errors::ClusterError;
@@ -97,9 +97,9 @@ impl CustomerService {
         if matches!(cursor, ExportCursor::State) {
             let request = pb::GetCustomerRequest { overview: true, ..Default::default() };
             if is_known {
-                page.customer = Some(self.overview(request, customer).await?);
+                page.customer = Some(self.overview(request, customer.clone()).await?);
             }
-            page.suppressions = self.suppressions_of(&profile).await?;
+            page.suppressions = self.suppressions_of(CustomerRecipient { id: &customer, profile: &profile }).await?;
         }
         page.next_page_token = next.map_or_default(|next| page::encode_token(&list, &next.encode()));
         Ok(page)
@@ -128,18 +128,22 @@ impl CustomerService {
         Ok((entries, None))
     }
 
-    async fn suppressions_of(&self, profile: &Profile) -> Result<Vec<pb::Suppression>, ClusterError> {
+    /// Former and linked addresses have only the entries from the person's time, because later ones may be another's.
+    async fn suppressions_of(&self, person: CustomerRecipient<'_>) -> Result<Vec<pb::Suppression>, ClusterError> {
         let channels = self.address_channels();
-        let country = profile.country_traits();
-        let destinations = channels
-            .iter()
-            .filter_map(|channel| self.own_destination(channel.kind, &channel.address(profile)?, &country));
-        let destinations: Vec<_> = destinations.collect();
+        let addresses =
+            channels.iter().map(|channel| self.list.addresses_of(channel, person).without_similar_numbers());
+        let addresses = addresses.collect();
         self.list.catch_up().await?;
-        let found = self.list.read(move |records, hasher| {
-            destinations.iter().map(|one| hasher.records(records, one)).collect::<Result<Vec<_>, _>>()
-        });
-        Ok(found.await?.into_iter().flatten().flat_map(baton_wire::suppression::to_pb).collect())
+        let mut records = Vec::new();
+        for listed in self.list.listed(addresses).await? {
+            for record in listed.own.into_iter().chain(listed.former) {
+                if !records.contains(&record) {
+                    records.push(record);
+                }
+            }
+        }
+        Ok(records.into_iter().flat_map(baton_wire::suppression::to_pb).collect())
     }
 }
 
