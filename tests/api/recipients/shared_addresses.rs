@@ -28,6 +28,21 @@ impl RecipientFixture {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_warning_about_a_kept_opt_out_says_whether_the_opt_in_lacks_proof_or_is_too_old() {
+    let shop = RecipientFixture::start("").await;
+    shop.join_household(&["ada", "ben"]).await;
+    shop.ingest([subscription("ada", "offers", "unsubscribed")]).await;
+    for (timestamp, expected) in
+        [("2020-01-01T00:00:00Z", "not known to be a newer act"), ("", "`email_verified: true`")]
+    {
+        let mut opt_in = subscription("ben", "offers", "subscribed");
+        opt_in.timestamp = timestamp.to_owned();
+        let (_, warnings) = shop.client.ingest_with_warnings(vec![opt_in]).await.remove(0);
+        assert!(matches!(&warnings[..], [only] if only.message.contains(expected)), "{warnings:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_its_author_or_a_proven_holder_reverses_an_opt_out() {
     let shop = RecipientFixture::start("").await;
     shop.join_household(&["ada", "ben"]).await;

@@ -17,7 +17,7 @@ use baton_model::suppression::{
     OptOutAuthor, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope,
     SuppressionStatement,
 };
-use baton_model::taxonomy::{Channel, Taxonomy};
+use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_ports::replica::{ReplicaPort, read_rows};
@@ -64,6 +64,32 @@ impl OptIn {
         let recipient = ContactTarget { channel, person: None, suppressions: listed };
         may_contact(&ContactIntent::marketing_in(&self.subject()), recipient, &Taxonomy::default(), &mut Vec::new())
             .is_ok()
+    }
+
+    /// Returns the warning about the entries that remain after [`Self::reverse`].
+    fn warning(
+        &self,
+        effective: &StatedFact<()>,
+        channel: &Channel,
+        mut listed: RecipientSuppressions,
+    ) -> EventWarning {
+        for record in listed.own.iter_mut().chain(&mut listed.former) {
+            record.entries.retain(|entry| !effective.reverses(&StatedFact::new((), entry.at, "")));
+        }
+        // An opt-in that is new enough to reverse them all lacks only the proof.
+        if !self.is_permitted(channel, &listed) {
+            return EventWarning::opt_out_kept();
+        }
+        let proof = if channel.kind == ChannelKind::Email && !self.customer.recipient().id.is_visitor() {
+            "send `email_verified: true` if you have verified it, or ask for a double opt-in"
+        } else {
+            "ask for a double opt-in"
+        };
+        let message = format!(
+            "the {} address has an opt-out that only its proven holder can reverse, so the opt-out stays: {proof}",
+            channel.kind.name()
+        );
+        EventWarning { message, ..EventWarning::opt_out_kept() }
     }
 
     /// Removes the entries that `effective`, the customer's opt-in, reverses. Returns the action that lifts them.
@@ -307,9 +333,9 @@ impl SuppressionList {
                     ..statement(&destination.address, action, &opt_in.stated)
                 }));
             } else if let EventOutcome::Accepted(accepted) = &mut results[opt_in.index]
-                && !accepted.warnings.contains(&EventWarning::opt_out_kept())
+                && accepted.warnings.iter().all(|warning| warning.reason != EventWarning::OPT_OUT_KEPT)
             {
-                accepted.warnings.push(EventWarning::opt_out_kept());
+                accepted.warnings.push(opt_in.warning(&effective, channel, listed));
             }
         }
         self.audit_lifts(&lifts, Some(&AuditActor::component("event"))).await?;
