@@ -343,8 +343,7 @@ fn smtp_config_error(name: &str, error: SmtpConfigError) -> ProviderSetupError {
         ),
         SmtpConfigError::Ca(reason) => key_error(name, "ca", format!("cannot be read: {reason}")),
         SmtpConfigError::Tls { host, source } => {
-            let reason = std::error::Error::source(&source).map_or_else(|| source.to_string(), ToString::to_string);
-            key_error(name, "host", format!("is `{host}`, for which TLS cannot be set up: {reason}"))
+            key_error(name, "host", format!("is `{host}`, for which TLS cannot be set up: {source}"))
         }
     }
 }

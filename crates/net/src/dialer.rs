@@ -80,10 +80,15 @@ impl TrustedCas {
 
     /// Opens a TLS connection for a protocol other than HTTP.
     pub async fn connect(&self, host: &str, port: u16) -> io::Result<TlsStream<TcpStream>> {
+        self.secure(host, TcpStream::connect((host, port)).await?).await
+    }
+
+    /// Begins TLS on an open connection to `host`, for a protocol other than HTTP.
+    pub async fn secure(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         let mut config = ClientConfig::clone(&self.0);
         config.alpn_protocols.clear();
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        TlsConnector::from(Arc::new(config)).connect(name, TcpStream::connect((host, port)).await?).await
+        TlsConnector::from(Arc::new(config)).connect(name, stream).await
     }
 
     fn with_system(mut roots: RootCertStore) -> Self {

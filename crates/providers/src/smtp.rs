@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_mail::reference;
+use baton_net::TrustedCas;
 use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
 use futures::future::BoxFuture;
@@ -25,24 +26,27 @@ use jiff::Timestamp;
 use lettre::address::{Address, Envelope};
 use lettre::message::Mailbox;
 use lettre::transport::smtp::Error as SmtpError;
-use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
+use lettre::transport::smtp::client::AsyncSmtpConnection;
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParameter};
 use lettre::transport::smtp::response::Response;
+use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio::time::{Instant, timeout};
 
 use crate::mail_login::MailLogin;
 use connections::{PooledConnection, SmtpConnectionPool};
 use connector::SmtpConnector;
 use refusal::{EnvelopeSender, SmtpCommand};
-use reply::{describe, describe_acceptance, text};
+use reply::{describe, describe_acceptance, describe_io, text};
 
 mod connections;
 mod connector;
 mod email;
 mod html_body;
+mod message_data;
 mod refusal;
 mod reply;
+mod shared_stream;
 
 pub use email::{HEADER_ATTEMPT, HEADER_EPOCH, HEADER_SEND_ID};
 
@@ -131,14 +135,14 @@ pub enum SmtpConfigError {
     /// The file with further CAs cannot be used.
     #[error("ca cannot be read: {0}")]
     Ca(String),
-    /// The roots of trust cannot be loaded, or the host is not a name that a certificate can have.
+    /// The host is not a name that a certificate can have.
     #[error("cannot set up TLS for `{host}`")]
     Tls {
         /// The configured host.
         host: String,
         /// The underlying error.
         #[source]
-        source: SmtpError,
+        source: InvalidDnsNameError,
     },
 }
 
@@ -151,11 +155,11 @@ impl SmtpProvider {
             address.ok_or(SmtpConfigError::ReturnPath)
         };
         let return_path = config.return_path.as_ref().map(parse).transpose()?;
-        let tls = (config.security != SmtpTlsMode::Plaintext).then(|| tls_parameters(&config)).transpose()?;
+        let cas = (config.security != SmtpTlsMode::Plaintext).then(|| trusted_cas(&config)).transpose()?;
         let name = config.name.clone();
         let timeout = config.timeout;
         let command_timeout = config.command_timeout();
-        let connections = SmtpConnectionPool::new(SmtpConnector::new(config, from.email.domain(), tls));
+        let connections = SmtpConnectionPool::new(SmtpConnector::new(config, from.email.domain(), cas));
         Ok(Self { name, from, return_path, references: None, timeout, command_timeout, connections })
     }
 
@@ -178,14 +182,19 @@ impl SmtpProvider {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
         };
-        match timeout(self.timeout, connection.session.smtp.message(transaction.message.as_bytes())).await {
-            Ok(Ok(response)) => {
+        let exchange = async {
+            connection.session.write_email(transaction.message.as_bytes()).await?;
+            Ok(connection.session.smtp.read_response().await)
+        };
+        match timeout(self.timeout, exchange).await {
+            Ok(Ok(Ok(response))) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
                     provider_message_id: Some(describe_acceptance(&response) + &refused_copies.concat()),
                 }
             }
-            Ok(Err(error)) => {
+            Ok(Err(error)) => ProviderOutcome::Unknown { reason: describe_io(&error) },
+            Ok(Ok(Err(error))) => {
                 if !is_closed(&error) {
                     self.connections.put_back(connection);
                 }
@@ -368,16 +377,11 @@ enum EnvelopeError {
     TimedOut,
 }
 
-fn tls_parameters(config: &SmtpConfig) -> Result<TlsParameters, SmtpConfigError> {
-    let failed = |source| SmtpConfigError::Tls { host: config.host.clone(), source };
-    let mut builder = TlsParameters::builder(config.host.clone());
-    if let Some(path) = &config.ca {
-        let pem = std::fs::File::open(path)
-            .and_then(baton_text::read_bytes)
-            .map_err(|error| SmtpConfigError::Ca(error.to_string()))?;
-        builder = builder.add_root_certificate(Certificate::from_pem(&pem).map_err(failed)?);
-    }
-    builder.build_rustls().map_err(failed)
+fn trusted_cas(config: &SmtpConfig) -> Result<TrustedCas, SmtpConfigError> {
+    let host = &config.host;
+    ServerName::try_from(host.as_str()).map_err(|source| SmtpConfigError::Tls { host: host.clone(), source })?;
+    let Some(path) = &config.ca else { return Ok(TrustedCas::from_system()) };
+    TrustedCas::from_system_and_file(path).map_err(|error| SmtpConfigError::Ca(error.to_string()))
 }
 
 /// Returns the `MAIL` parameters that the email needs. Fails if the relay does not support them.

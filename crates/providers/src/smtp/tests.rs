@@ -1,5 +1,7 @@
 //! Tests of `SmtpProvider` against `SmtpSink` and against a relay with scripted replies.
 
+mod tls;
+
 use std::net::SocketAddr;
 
 use super::COPY_ATTEMPTS_MAX;

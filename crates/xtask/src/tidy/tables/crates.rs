@@ -52,7 +52,7 @@ pub const CRATES: &[CrateRule] = &[
     row("baton-consensus",       CrateKind::Adapter,   &["baton-model", "baton-shard-protocol", "baton-ports", "baton-wire", "baton-storage"]),
     row("baton-telemetry",       CrateKind::Adapter,   &["baton-model"]),
     row("baton-actors",          CrateKind::Adapter,   &["baton-model", "baton-stats", "baton-governance", "baton-journey", "baton-customer", "baton-shard-protocol", "baton-ports", "baton-storage", "baton-telemetry"]),
-    row("baton-providers",       CrateKind::Adapter,   &["baton-model", "baton-mail", "baton-provider-recipe", "baton-ports", "baton-net", "baton-telemetry", "baton-text"]),
+    row("baton-providers",       CrateKind::Adapter,   &["baton-model", "baton-mail", "baton-provider-recipe", "baton-ports", "baton-net", "baton-telemetry"]),
     row("baton-brokers",         CrateKind::Adapter,   &["baton-model", "baton-ports"]),
     // Uses `baton-journey` to suggest similar names, as errors about other documents do.
     row("baton-templates",       CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-ports"]),
