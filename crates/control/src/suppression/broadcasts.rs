@@ -148,11 +148,15 @@ impl SharedAddresses {
         wait_max: Duration,
     ) -> Result<bool, ScreeningRefusal> {
         let since = Some(self.needed_since(broadcast));
-        let mut scans = self.latest.subscribe();
-        if let Ok(Ok(scan)) = timeout(wait_max, scans.wait_for(|scan| scan.began >= since)).await {
+        // Only the first messages of a broadcast need a timer.
+        if self.latest.borrow().began < since {
+            let _ = timeout(wait_max, self.latest.subscribe().wait_for(|scan| scan.began >= since)).await;
+        }
+        let scan = self.latest.borrow();
+        if scan.began >= since {
             return Ok(scan.shared.binary_search(&fingerprint).is_ok());
         }
-        let failure = self.latest.borrow().failure.as_ref().map_or_default(|failure| format!(": {failure}"));
+        let failure = scan.failure.as_ref().map_or_default(|failure| format!(": {failure}"));
         Err(ScreeningRefusal::Later(format!("the search for addresses that customers share has not finished{failure}")))
     }
 

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 use baton_model::send::Category;
 use baton_ports::channel::{DeliveryAttempt, EmailAttachment, EmailMessage};
 use lettre::Message;
-use lettre::address::AddressError;
+use lettre::address::{AddressError, Envelope};
 use lettre::message::header::{ContentDisposition, ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::message::{Mailbox, MessageBuilder, MultiPart, SinglePart};
 
@@ -52,9 +52,12 @@ pub(super) fn build(
     let send = delivery.send_id;
     // The sender's domain, and not the node's: another node may make the next attempt.
     let message_id = baton_mail::reference::message_id(&send.to_string(), reference, from.email.domain());
+    let to = mailbox("to", &email.to)?;
+    let sender = from.email.clone();
+    let mut recipients = vec![to.email.clone()];
     let mut builder = Message::builder()
         .from(from)
-        .to(mailbox("to", &email.to)?)
+        .to(to)
         .subject(email.subject.as_str())
         .message_id(Some(message_id))
         .date(SystemTime::try_from(delivery.attempted_at).expect("Unix can represent every timestamp"));
@@ -62,11 +65,15 @@ pub(super) fn build(
         builder = builder.reply_to(mailbox("reply_to", text)?);
     }
     for address in &email.extras.cc {
-        builder = builder.cc(mailbox("cc", address)?);
+        let copy = mailbox("cc", address)?;
+        recipients.push(copy.email.clone());
+        builder = builder.cc(copy);
     }
     for address in &email.extras.bcc {
-        builder = builder.bcc(mailbox("bcc", address)?);
+        recipients.push(mailbox("bcc", address)?.email);
     }
+    // Without an envelope, lettre would parse the headers again to derive one.
+    let builder = builder.envelope(Envelope::new(Some(sender), recipients)?);
     let mut message = with_body(builder, email, &send.to_string())?;
     for (name, value) in &email.extras.headers {
         let name = HeaderName::new_from_ascii(name.clone()).map_err(|_| BuildEmailError::Header(name.clone()))?;

@@ -52,6 +52,20 @@ fn every_line_of_the_text_ends_in_crlf() {
     assert!(String::from_utf8(built.formatted()).unwrap().contains("a\r\nb\r\nc\r\nd"));
 }
 
+#[test]
+fn the_envelope_has_every_recipient_and_no_header_has_a_blind_copy() {
+    let delivery = testing::email(1, 1);
+    let RenderedMessage::Email(mut message) = delivery.message.clone() else { panic!("expected an email") };
+    message.extras.cc = vec!["Ben <ben@example.org>".to_owned()];
+    message.extras.bcc = vec!["cleo@example.org".to_owned()];
+    let built = email::build(&message, &delivery, &"other@shop.example".parse().unwrap(), None).unwrap();
+    let envelope = built.envelope();
+    let addresses = Vec::from_iter(envelope.from().into_iter().chain(envelope.to()).map(ToString::to_string));
+    assert_eq!(addresses, ["hello@shop.example", "ada@example.org", "ben@example.org", "cleo@example.org"]);
+    let text = String::from_utf8(built.formatted()).unwrap();
+    assert!(text.contains("Cc: Ben <ben@example.org>") && !text.contains("cleo@"), "{text}");
+}
+
 #[tokio::test]
 async fn many_attempts_at_once_all_arrive() {
     let sink = SmtpSink::start(LOOPBACK).await.unwrap();
