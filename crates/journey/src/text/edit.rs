@@ -4,6 +4,7 @@
 //! way of writing YAML that this module does not know can never change another value.
 
 mod formatting;
+pub mod merge;
 mod spans;
 
 use std::ops::Range;
