@@ -17,6 +17,7 @@ mod conversations;
 mod crash;
 mod delivery;
 mod demo;
+mod deployments;
 mod diagnose;
 mod draft_counts;
 mod embeddings_limits;

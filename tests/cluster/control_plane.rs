@@ -22,7 +22,7 @@ pub(crate) async fn works_at(node: &LocalNode) {
     std::fs::write(&journey, text).unwrap();
     let operator = TestCaller::new(node.endpoint());
     for command in [
-        &format!("apply -f {}", journey.display()),
+        &format!("apply -f {} --edited {}", journey.display(), u64::MAX),
         "cluster kill-switch --journey canary --reason check --for 1m",
         "cluster kill-switch --journey canary --off",
         "suppression add canary@example.org --reason check",

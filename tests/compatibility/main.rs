@@ -4,6 +4,7 @@
 //! and a new file, and the old file is still read.
 
 mod analytics;
+mod authorship;
 mod catch_up;
 mod codes;
 mod conversations;

@@ -494,6 +494,7 @@ pub fn published_document() -> PublishedDocument {
         file: "cart.yaml".to_owned(),
         first_line: 12,
         text: "kind: Journey\n".to_owned(),
+        authorship: None,
     }
 }
 

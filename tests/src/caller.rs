@@ -50,11 +50,11 @@ impl TestCaller {
         self.try_run(args).await.unwrap_or_else(|output| panic!("baton {args}: {output}"))
     }
 
-    /// Publishes documents, and waits until every node uses them.
+    /// Publishes documents, whoever has edited them, and waits until every node uses them.
     pub async fn apply(&self, documents: &str) {
         let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
         std::fs::write(&file, documents).unwrap();
-        self.run(&format!("apply -f {}", file.path().display())).await;
+        self.run(&format!("apply -f {} --edited {}", file.path().display(), u64::MAX)).await;
     }
 
     /// Runs a CLI command, and returns its output. On failure, that includes the error.

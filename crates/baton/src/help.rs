@@ -10,7 +10,7 @@ type Group = (&'static str, &'static [&'static str]);
 /// The commands of `baton`.
 const GROUPS: &[Group] = &[
     ("Run Baton", &["dev", "demo", "serve", "config", "console"]),
-    ("Documents", &["init", "validate", "test", "diff", "apply", "list", "get", "delete", "schema"]),
+    ("Documents", &["init", "validate", "test", "diff", "apply", "pull", "list", "get", "delete", "schema"]),
     ("Events and customers", &["event", "fan-out", "source", "customer", "segment", "sync", "feed", "erasure"]),
     (
         "Journeys and messages",

@@ -42,11 +42,13 @@ pub use template_sources::template_source;
 pub use validation::{check_offline, check_set, source_ids};
 
 mod archive;
+mod authorship;
 mod changes;
 mod compilation;
 mod configuration;
 mod consequences;
 mod deletion;
+pub mod document_source;
 mod draft_cache;
 mod fit_tables;
 mod fits;
@@ -57,6 +59,7 @@ pub mod requests;
 mod states;
 mod template_faults;
 mod template_sources;
+mod unseen_edits;
 mod validation;
 
 /// How often idle versions are unloaded.
@@ -274,7 +277,9 @@ impl DefinitionStore {
         let validated = self.check(version, request).await?;
         let changes::PublishChanges { changed, deleted } = self.changes(&validated, request.base_version).await?;
         let next = validated.next;
-        let mut rows = self.publish_rows(&validated);
+        let authors = self.authorship(request, &validated).await?;
+        let absent = self.absent_journeys(request, &validated).await?;
+        let mut rows = Self::publish_rows(&validated, &authors);
         let exits = |name: &str| name.strip_prefix("Journey/").is_some_and(|id| validated.exited.contains(id));
         let changes =
             changed.iter().chain(&deleted).map(|change| audit_change(change, next, exits(&change.name))).collect();
@@ -286,16 +291,22 @@ impl DefinitionStore {
                 enrolment_count: 0,
             })
             .collect();
-        let ValidatedPublish { unchanged, consequences, .. } = validated;
-        let report = |version| ApplyReport { version, changed, deleted, unchanged, pending: Vec::new(), consequences };
+        let ValidatedPublish { unchanged, mut consequences, .. } = validated;
+        consequences.warnings.extend(authors.warnings);
+        let report =
+            |version| ApplyReport { version, changed, deleted, absent, unchanged, pending: Vec::new(), consequences };
         let Some(writer) = writer.filter(|_| !request.dry_run) else { return Ok(report(version)) };
         // A recreated catalog must not inherit items that an interrupted deletion left behind.
         self.remove_items(writer).await?;
         if rows.is_empty() {
+            if !authors.transfers.is_empty() {
+                writer.write(authors.transfers, version).await.map_err(|error| unavailable(&error))?;
+            }
             return Ok(report(version));
         }
         let entry = self.system.next_audit_entry(AuditedCall::new(verb, &request.by), changes).await;
         rows.push(audit_write(&entry.map_err(|error| unavailable(&error))?));
+        rows.extend(authors.transfers);
         rows.extend(extra_rows);
         writer.write(rows, next).await.map_err(|error| unavailable(&error))?;
         self.load().await.map_err(|error| unavailable(&error))?;
@@ -400,9 +411,9 @@ fn unavailable(error: &dyn std::fmt::Display) -> DefinitionsError {
 }
 
 fn view(
-    PublishedDocument { kind, id, version, published_at, file, first_line, text, .. }: PublishedDocument,
+    PublishedDocument { kind, id, version, published_at, file, first_line, text, authorship, .. }: PublishedDocument,
 ) -> DocumentView {
-    DocumentView { kind, id, version, published_at, file, first_line, text }
+    DocumentView { kind, id, version, published_at, file, first_line, text, authorship: authorship.unwrap_or_default() }
 }
 
 fn invalid(errors: &[DocumentError]) -> DefinitionsError {

@@ -64,7 +64,7 @@ impl CommandOutput {
 }
 
 /// Neutralises control characters, because user-supplied names may contain terminal escape sequences.
-fn sanitise_for_terminal(text: &str) -> String {
+pub(crate) fn sanitise_for_terminal(text: &str) -> String {
     text.replace('\r', "").replace(|sign: char| sign.is_control() && !matches!(sign, '\n' | '\t'), "�")
 }
 

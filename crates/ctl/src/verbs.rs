@@ -37,6 +37,7 @@ mod outline;
 mod paging;
 mod polling;
 mod proposal;
+mod pull;
 mod restore;
 mod segment;
 mod source;
@@ -44,7 +45,9 @@ mod suppression;
 mod sync;
 mod template;
 mod trial;
+mod unseen_edits;
 mod validate;
+mod working_copy;
 
 use crate::{CliError, ClusterConnection, CommandOutput, CredentialArgs, Endpoints, ProcessEnv};
 use futures::future::LocalBoxFuture;
@@ -54,8 +57,14 @@ use futures::future::LocalBoxFuture;
 pub enum Verb {
     /// Publish documents
     ///
-    /// The documents are published atomically: if one has an error, none is published.
+    /// The documents are published atomically: if one has an error, none is published. Nothing is published
+    /// either if that would overwrite an edit that the files have not seen, such as one from the console.
     Apply(apply::ApplyArgs),
+    /// Write the cluster's edits into your files
+    ///
+    /// It keeps your comments, and your changes that are not published yet. It records each edit in `baton.lock`, which
+    /// belongs in version control with the documents. An empty directory gets all documents.
+    Pull(pull::PullArgs),
     /// Delete documents that are no longer in use
     ///
     /// A deleted journey's statistics and history are kept.
@@ -204,6 +213,7 @@ impl Verb {
                 async || ClusterConnection::with_config(credentials.client_config(endpoints, process_env)?).await;
             match self {
                 Self::Apply(verb) => verb.run(&connect().await?).await,
+                Self::Pull(verb) => verb.run(&connect().await?).await,
                 Self::Delete(verb) => verb.run(&connect().await?).await,
                 Self::Validate(verb) => verb.run(&connect().await?).await,
                 Self::Diff(verb) => verb.run(&connect().await?).await,

@@ -6,10 +6,12 @@ mod preview;
 mod publishing;
 mod roll_out;
 mod test_messages;
+mod unseen_edits;
 
 use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
+use baton_control::definitions::document_source::DocumentSource;
 use baton_control::definitions::requests::{
     ApplyReport, ApplyRequest, DeleteSelection, DocumentChange, DocumentView, PublishConsequences, change_to_pb,
     document_to_pb,
@@ -21,6 +23,7 @@ use baton_delivery::items::CatalogItems;
 use baton_delivery::links::MessageLinks;
 use baton_journey::document::DocumentKind;
 use baton_journey::references::{DocumentKey, parse_document_key};
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::clock::Clock;
 use baton_ports::errors::DefinitionsError;
@@ -39,6 +42,9 @@ use baton_worker::shards::LocalShards;
 use tonic::{Request, Response, Status};
 
 use crate::journeys::JourneyService;
+
+/// The longest name of a tool, because it is stored with each revision. A request with a longer one is refused.
+const TOOL_BYTES_MAX: usize = 100;
 
 pub(crate) struct DefinitionService {
     pub(crate) customers: Arc<LocalCustomers>,
@@ -75,6 +81,8 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             if !request.prune {
                 return publish(request.dry_run).await;
             }
+            // A leader of the last release would delete the documents of every source.
+            self.system.check_format(DataFormat::AUTHORSHIP)?;
             let exit = parse_exit_running(request.running)?;
             Ok(pb::ApplyResponse {
                 pruned: true,
@@ -179,8 +187,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let next_page_token = keep_page(&mut names, after.as_deref(), size, &list);
             let mut views =
                 deadline.run(self.definitions.named_views(names.clone(), library.current().version)).await??;
-            let bare = |document: DocumentView| pb::Definition { text: String::new(), ..document_to_pb(document) };
-            let definitions = names.iter().filter_map(|name| views.remove(name)).map(bare).collect();
+            let definitions = names.iter().filter_map(|name| views.remove(name)).map(without_text).collect();
             let mut page = pb::ListDefinitionsResponse { definitions, next_page_token };
             for document in &mut page.definitions {
                 let Some(key) = DocumentKind::from_name(&document.kind).map(|kind| (kind, document.id.clone())) else {
@@ -193,6 +200,13 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             Ok(page)
         })
         .await
+    }
+
+    async fn list_edits(
+        &self,
+        request: Request<pb::ListEditsRequest>,
+    ) -> Result<Response<pb::ListEditsResponse>, Status> {
+        grpc_response(Box::pin(self.list_unseen_edits(request))).await
     }
 
     async fn preview_template(
@@ -218,7 +232,8 @@ impl DefinitionService {
 }
 
 fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyRequest, RequestError> {
-    let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, edited_version, prune, .. } = request;
+    let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, edited_version, prune, source, tool, .. } =
+        request;
     check_workspace(workspace)?;
     let exit = parse_exit_running(running)?;
     if exit && !prune {
@@ -227,7 +242,16 @@ fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyReques
             "RUNNING_EXIT applies only to deleted journeys: set `prune`, or omit `running`",
         ));
     }
+    if prune && source.is_none() {
+        return Err(invalid_field(
+            "source",
+            "is required with `prune`, which deletes only that source's documents: set it, or upgrade the \
+             `baton` command",
+        ));
+    }
     Ok(ApplyRequest {
+        source: source.map(|source| DocumentSource::parse(source, &files)).transpose()?,
+        tool: parse_tool(tool)?,
         sources: sources(files)?,
         dry_run,
         wait: !no_wait,
@@ -238,6 +262,13 @@ fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyReques
         let_finish: running == i32::from(pb::Running::Pin),
         ..ApplyRequest::default()
     })
+}
+
+fn parse_tool(tool: String) -> Result<String, RequestError> {
+    if tool.len() > TOOL_BYTES_MAX {
+        return Err(invalid_field("tool", format!("is too long: expected a name of at most {TOOL_BYTES_MAX} bytes")));
+    }
+    Ok(tool)
 }
 
 /// Whether the enrolments of deleted journeys exit.
@@ -276,7 +307,12 @@ fn report_to_pb(report: ApplyReport) -> pb::ApplyResponse {
         warning_details: warning_details(&report.consequences),
         deleted: report.deleted,
         pruned: false,
+        absent_journeys: report.absent.into_iter().map(without_text).collect(),
     }
+}
+
+fn without_text(document: DocumentView) -> pb::Definition {
+    pb::Definition { text: String::new(), ..document_to_pb(document) }
 }
 
 pub(crate) fn warning_texts(consequences: &PublishConsequences) -> Vec<String> {

@@ -45,6 +45,8 @@ pub enum DiagnosticCode {
     NextDates,
     /// Items, list members or learned weights are removed.
     DataRemoved,
+    /// The files cannot change a document without a refusal, or the cluster cannot protect edits.
+    OtherSource,
     /// Publishing starts a broadcast immediately.
     BroadcastStarts,
     /// A broadcast has begun before, so it does not reach its whole audience again.
@@ -83,6 +85,7 @@ impl DiagnosticCode {
             Self::EventRenamed => "event_renamed",
             Self::NextDates => "next_dates",
             Self::DataRemoved => "data_removed",
+            Self::OtherSource => "other_source",
             Self::BroadcastStarts => "broadcast_starts",
             Self::BroadcastBegun => "broadcast_begun",
             Self::BroadcastLate => "broadcast_late",

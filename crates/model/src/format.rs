@@ -57,6 +57,8 @@ impl DataFormat {
     pub const EXACT_LISTS: Self = Self(11);
     /// Documents can use short forms, shared values and aliases of events.
     pub const SHORT_FORMS: Self = Self(11);
+    /// A document records who changed it and which source owns it, so a deployment cannot overwrite an unseen edit.
+    pub const AUTHORSHIP: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
     /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.

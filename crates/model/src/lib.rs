@@ -11,6 +11,7 @@ pub mod access;
 pub mod address;
 pub mod attempt_summary;
 pub mod audit;
+pub mod authorship;
 pub mod brand;
 pub mod bucket;
 pub mod budget;

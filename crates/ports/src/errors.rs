@@ -247,6 +247,20 @@ pub enum DefinitionsError {
         /// The version that was edited.
         edited: DefinitionsVersion,
     },
+    /// The files would overwrite edits that they have not seen. Nothing was published.
+    #[error(
+        "nothing was published, because the files have not seen {} (first: {first}): run `baton pull` to keep what was \
+         edited, or give {version} as the edited version to discard it",
+        counted(*count, "edit")
+    )]
+    UnseenEdits {
+        /// The number of documents.
+        count: usize,
+        /// The first of them, as `Kind/id`.
+        first: String,
+        /// The newest version.
+        version: DefinitionsVersion,
+    },
     /// The Raft group that stores the documents is temporarily unavailable.
     #[error("the documents are temporarily unavailable: {reason}; try again")]
     Unavailable {

@@ -153,6 +153,9 @@ fn classify(error: &RpcError) -> (Code, &'static str, Detail) {
         RpcError::Definitions(error @ DefinitionsError::EditConflict { .. }) => {
             (Code::FailedPrecondition, "EDITED_MEANWHILE", Detail::Precondition { description: error.to_string() })
         }
+        RpcError::Definitions(DefinitionsError::UnseenEdits { .. }) => {
+            (Code::FailedPrecondition, "UNSEEN_EDITS", Detail::None)
+        }
         RpcError::Definitions(DefinitionsError::Referenced { .. }) => {
             (Code::FailedPrecondition, "STILL_REFERENCED", Detail::None)
         }

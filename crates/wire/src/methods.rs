@@ -151,6 +151,7 @@ pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.ApprovalService/Decide", APPROVER),
     unary("/baton.v1.DefinitionService/Get", STATISTICS),
     unary("/baton.v1.DefinitionService/List", STATISTICS),
+    unary("/baton.v1.DefinitionService/ListEdits", STATISTICS),
     unary("/baton.v1.DefinitionService/PreviewTemplate", READ),
     unary("/baton.v1.DefinitionService/Validate", DRAFTS),
     unary("/baton.v1.DefinitionService/Apply", AUTHOR),

@@ -64,7 +64,7 @@ async fn each_mistake_has_its_code_and_position() {
     let redirected = loans("steps: [{id: end, exit: done}], running: {policy: follow, redirects: {collect: end}}");
     check(redirected, &["invalid_value {collect:"]).await;
     let shared = format!("{}\n---\n{}", note("*|FNAME|* {{ customer.city }}"), journey("other", "entry: {api: true}"));
-    let applied = shop.run("apply", &shared).await;
+    let applied = shop.run(&format!("apply --edited {}", u64::MAX), &shared).await;
     for words in ["2 documents published", "also affects the journey `offer`", "merge tag"] {
         assert!(applied.contains(words), "{applied}");
     }

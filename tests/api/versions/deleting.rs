@@ -168,7 +168,8 @@ async fn pruning_deletes_what_is_not_in_the_files_and_keeps_opt_outs() {
     let node = start().await;
     let operator = operator(&node);
     let file = node.sink().with_file_name("kept.yaml");
-    apply(&node, LINKED).await;
+    std::fs::write(&file, LINKED).unwrap();
+    operator.run(&format!("apply -f {}", file.display())).await;
     let opt_out = json!({"topic": "news", "status": "unsubscribed"});
     let events =
         vec![identify("ada", "1", &json!({"plan": "pro"})), track("ada", "2", "Subscription Changed", &opt_out)];

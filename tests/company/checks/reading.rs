@@ -84,6 +84,7 @@ pub(crate) async fn call_every_method_and_tool(company: &Company) {
         ("ClusterService/GetDiagnostics", json!({})),
         ("ClusterService/GetHealth", json!({})),
         ("CustomerService/Search", json!({"text": "example"})),
+        ("DefinitionService/ListEdits", json!({})),
         ("DefinitionService/PreviewTemplate", json!({"customer_id": "ben", "template": "news"})),
         ("DraftService/Get", json!({"name": "Broadcast/april"})),
         ("InboxService/List", json!({"inbox_key": shop::inbox_key(company).await})),

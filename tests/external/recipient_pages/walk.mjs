@@ -70,7 +70,7 @@ await sees("saved");
 assert.deepEqual([await phone.getByLabel("Email").isChecked(), await phone.getByLabel("SMS").isChecked()], [true, false]);
 
 // These colours would be unreadable as they are.
-run(["apply", "-"], `{kind: Brand, id: default, name: ${"Tea".repeat(30)}, colour: "#ffff00", background: "#000040"}`);
+run(["apply", "-", "--edited", "1000"], `{kind: Brand, id: default, name: ${"Tea".repeat(30)}, colour: "#ffff00", background: "#000040"}`);
 await follow("survey");
 await sees("Ihre Antwort ist 1");
 await press("Antwort senden");

@@ -12,7 +12,6 @@ use baton_config::{
 use baton_ctl::documents::DocumentSources;
 use baton_ctl::{CliError, CliExit, ClusterConnection, Endpoints, ProcessEnv, current_context};
 use baton_model::capabilities::OTHER_CHANNELS;
-use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -195,9 +194,8 @@ impl DevArgs {
         if self.documents.is_empty() {
             return Ok(None);
         }
-        let files = DocumentSources { files: self.documents.clone() }.read()?;
+        let request = DocumentSources { files: self.documents.clone() }.apply_request()?;
         let connection = ClusterConnection::open(&Endpoints { urls: endpoints.to_vec() }).await?;
-        let request = pb::ApplyRequest { files, ..pb::ApplyRequest::default() };
         let applied = connection.definitions().apply(request).await?;
         Ok(Some(applied.into_inner().version))
     }

@@ -11,7 +11,7 @@ use tonic::Status;
 use super::draft::{EditorDraft, path};
 use super::split_name;
 use crate::api::{ConsoleApi, with_timeout};
-use crate::pages::publish::PUBLISH_TIMEOUT;
+use crate::pages::publish::{PUBLISH_TIMEOUT, TOOL};
 use crate::visitor::ConsoleVisitor;
 
 /// The id of the channel, the topic and the purpose that the SMS starter uses. Consent to email does not cover them.
@@ -115,7 +115,7 @@ pub(crate) async fn publish_sms_list(visitor: &ConsoleVisitor) -> Result<(), Sta
         file.name = new_file(&file.name);
     }
     if !files.is_empty() {
-        let request = pb::ApplyRequest { files, by: visitor.name.clone(), ..Default::default() };
+        let request = pb::ApplyRequest { files, by: visitor.name.clone(), tool: TOOL.to_owned(), ..Default::default() };
         api.definitions().apply(with_timeout(PUBLISH_TIMEOUT, request)).await?;
     }
     Ok(())

@@ -17,8 +17,8 @@ use crate::api::{ConsoleApi, with_timeout};
 use crate::components::clock::TimeFormatter;
 use crate::page_url::PageUrl;
 use crate::pages::NavSection;
-use crate::pages::publish::PUBLISH_TIMEOUT;
 use crate::pages::publish::review::concurrent_changes;
+use crate::pages::publish::{PUBLISH_TIMEOUT, TOOL};
 use crate::visitor::ConsoleVisitor;
 
 pub(super) async fn show(api: &ConsoleApi, editor: &Editor) -> Html {
@@ -188,9 +188,8 @@ pub(super) async fn finish(
         .collect();
     let edited_version = Some(draft.base_version().max(form.number("seen")));
     let next = if form.get("do") == "publish" {
-        api.definitions()
-            .apply(with_timeout(PUBLISH_TIMEOUT, pb::ApplyRequest { files, by, edited_version, ..Default::default() }))
-            .await?;
+        let request = pb::ApplyRequest { files, by, edited_version, tool: TOOL.to_owned(), ..Default::default() };
+        api.definitions().apply(with_timeout(PUBLISH_TIMEOUT, request)).await?;
         PageUrl::published(split_name(&draft.main).0, id).with("done", FormAction::Publish.name())
     } else {
         let verb = if draft.published(&draft.main).is_some() { "Change" } else { "Add" };

@@ -11,7 +11,7 @@ mod step;
 use baton_wire::pb::v1 as pb;
 use maud::{Html, html};
 
-use super::publish::PUBLISH_TIMEOUT;
+use super::publish::{PUBLISH_TIMEOUT, TOOL};
 use super::{ConsolePage, NavSection, report};
 use crate::actions::FormAction;
 use crate::api::{display_name, with_timeout};
@@ -181,6 +181,7 @@ pub(crate) async fn perform(visitor: &ConsoleVisitor, form: &PageUrl, action: Fo
             names: vec![format!("Journey/{journey}")],
             running,
             by,
+            tool: TOOL.to_owned(),
             ..Default::default()
         };
         definitions.delete(with_timeout(PUBLISH_TIMEOUT, request)).await?;

@@ -4,7 +4,7 @@ use baton_wire::pb::v1 as pb;
 use maud::{Html, html};
 use tonic::{Code, Status};
 
-use super::publish::PUBLISH_TIMEOUT;
+use super::publish::{PUBLISH_TIMEOUT, TOOL};
 use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
 use crate::api::{ConsoleApi, display_name, with_timeout};
@@ -64,7 +64,8 @@ fn delete_form(context: PageContext<'_>, segment: &str) -> Html {
 pub(crate) async fn delete_segment(visitor: &ConsoleVisitor, id: &str) -> Result<(), Status> {
     let name = format!("Segment/{id}");
     let by = visitor.name.clone();
-    let request = pb::DeleteDefinitionsRequest { names: vec![name.clone()], by, ..Default::default() };
+    let request =
+        pb::DeleteDefinitionsRequest { names: vec![name.clone()], by, tool: TOOL.to_owned(), ..Default::default() };
     let Err(refusal) = visitor.api.definitions().delete(with_timeout(PUBLISH_TIMEOUT, request)).await else {
         return Ok(());
     };

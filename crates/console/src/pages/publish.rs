@@ -25,6 +25,9 @@ use draft::YamlDraft;
 /// A publish waits until every shard has adopted the new version.
 pub(crate) const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// What documents record as the source of a change that is made in the console.
+pub(crate) const TOOL: &str = "the console";
+
 pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
     let api = &context.visitor.api;
     let kind = context.page.get("kind");
@@ -56,6 +59,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
     let about = html! { p.soft {
         @if let Some(document) = &document {
             "Published in version " (document.version) " on " (TimeFormatter::UTC.full(document.publish_time))
+            @if !document.by.is_empty() { " by " bdi { (document.by) } " from " bdi { (document.source) } }
             @if kind == "Journey" { " · " a href=(PageUrl::journey(id)) { "View statistics" } }
         } @else { "Add files or write a document, check it, then publish. Other documents are not affected." }
     } };
@@ -77,6 +81,7 @@ pub(crate) async fn submit(context: PageContext<'_>, form: &PageUrl) -> Result<P
         let request = pb::ApplyRequest {
             files: draft.files.clone(),
             by: context.visitor.name.clone(),
+            tool: TOOL.to_owned(),
             edited_version: Some(draft.base_version),
             ..Default::default()
         };

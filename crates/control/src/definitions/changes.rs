@@ -9,6 +9,7 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{JOURNEY_EXIT, PublishedDocument, document_write};
 
 use super::DefinitionStore;
+use super::authorship::PublishAuthorship;
 use super::requests::{DocumentChange, DocumentView};
 use super::validation::ValidatedPublish;
 
@@ -64,8 +65,8 @@ impl DefinitionStore {
     }
 
     /// Builds the rows of a publish. Unchanged documents get none.
-    pub(super) fn publish_rows(&self, validated: &ValidatedPublish) -> Vec<RowWrite> {
-        let published_at = self.clock.now();
+    pub(super) fn publish_rows(validated: &ValidatedPublish, authors: &PublishAuthorship) -> Vec<RowWrite> {
+        let published_at = authors.published_at;
         let nothing = SourceText::new("", "");
         let row = |kind: &str, id: &str, source: &SourceText| {
             document_write(&PublishedDocument {
@@ -77,6 +78,7 @@ impl DefinitionStore {
                 file: source.name.to_string(),
                 first_line: source.first_line,
                 text: source.text.to_string(),
+                authorship: authors.revisions.get(&format!("{kind}/{id}")).cloned(),
             })
         };
         let changed = validated.changed.iter().map(|Document { kind, id, source, .. }| row(kind.name(), id, source));

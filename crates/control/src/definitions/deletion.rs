@@ -39,12 +39,8 @@ impl DefinitionStore {
                 return Err(DefinitionsError::Refused { reason });
             }
             DeleteSelection::Prune => {
-                return Ok(before
-                    .documents
-                    .difference(&changes.iter().map(Document::name).collect())
-                    .filter(|(kind, _)| *kind != DocumentKind::Fit)
-                    .cloned()
-                    .collect());
+                let absent = self.absent_documents(request, changes, before, |_| true).await?;
+                return Ok(absent.into_keys().collect());
             }
             DeleteSelection::Named(named) => named,
         };

@@ -114,7 +114,9 @@ impl DefinitionStore {
             return Err(refused(format!("proposal {number} cannot be approved: {obstacle}")));
         }
         let sources = self.files_for_changes(proposal.details.as_ref().map_or(&[], |details| &details.changes)).await?;
-        let request = ApplyRequest { sources, by: by.clone(), is_fit: is_fit(&proposal), ..ApplyRequest::default() };
+        let tool = format!("proposal {number} of {}", proposal.author);
+        let request =
+            ApplyRequest { sources, by: by.clone(), tool, is_fit: is_fit(&proposal), ..ApplyRequest::default() };
         let approved = pb::Proposal {
             published_version: self.version().0 + 1,
             ..self.with_review(proposal, APPROVED, by.to_string(), comment)

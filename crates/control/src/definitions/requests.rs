@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use baton_model::authorship::DocumentAuthorship;
 use baton_model::event_names::EventNames;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::text_id::JourneyId;
@@ -12,6 +13,8 @@ use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::DocumentFile;
 use jiff::Timestamp;
+
+use super::document_source::DocumentSource;
 
 /// A set of documents to publish.
 #[derive(Debug, Clone, Default)]
@@ -27,6 +30,10 @@ pub struct ApplyRequest {
     pub by: AuditActor,
     /// The version that the author edited. The request fails if it would overwrite a later change.
     pub base_version: Option<DefinitionsVersion>,
+    /// Where the files are kept. Without it, the request is an edit.
+    pub source: Option<DocumentSource>,
+    /// What makes an edit, such as `the console`. It may be empty.
+    pub tool: String,
     /// The documents to delete.
     pub delete: DeleteSelection,
     /// The enrolments of deleted journeys exit instead of finishing.
@@ -65,7 +72,7 @@ pub enum DeleteSelection {
     Nothing,
     /// The documents with these kinds and ids.
     Named(Vec<(String, String)>),
-    /// All documents that are not in the request, except fits.
+    /// The documents that the source of the request owns, and that are not in the request.
     Prune,
 }
 
@@ -78,6 +85,8 @@ pub struct ApplyReport {
     pub changed: Vec<DocumentChange>,
     /// The documents that are deleted.
     pub deleted: Vec<pb::DeletedDefinition>,
+    /// The journeys that have left the files of the request's source, and have not ended.
+    pub absent: Vec<DocumentView>,
     /// The number of submitted documents that were unchanged.
     pub unchanged: usize,
     /// The shards that do not use `version` yet. Empty if the call waited.
@@ -127,6 +136,8 @@ pub struct DocumentView {
     pub first_line: u32,
     /// Its source text.
     pub text: String,
+    /// Who changed it and who owns it, as far as that is recorded.
+    pub authorship: DocumentAuthorship,
 }
 
 impl DocumentView {
@@ -145,7 +156,7 @@ pub fn change_to_pb(DocumentChange { name, text, before, users }: DocumentChange
 
 /// Converts a document to its protobuf message.
 pub fn document_to_pb(document: DocumentView) -> pb::Definition {
-    let DocumentView { kind, id, version, published_at, text, .. } = document;
+    let DocumentView { kind, id, version, published_at, text, authorship, .. } = document;
     pb::Definition {
         kind,
         id,
@@ -154,5 +165,8 @@ pub fn document_to_pb(document: DocumentView) -> pb::Definition {
         text,
         name: String::new(),
         part_of: String::new(),
+        by: authorship.by,
+        source: authorship.source,
+        owner: authorship.owner,
     }
 }

@@ -145,6 +145,7 @@ mod tests {
                 file: String::new(),
                 first_line: 1,
                 text: text.to_owned(),
+                authorship: None,
             };
             let mut set = empty.clone();
             read(&mut set, kind, "a", Some(&row)).unwrap();

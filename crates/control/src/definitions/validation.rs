@@ -46,6 +46,8 @@ pub(super) struct ValidatedPublish {
     pub next: DefinitionsVersion,
     /// The submitted documents that are new or differ from the published ones.
     pub changed: Vec<Document>,
+    /// All submitted documents.
+    pub submitted: Vec<Document>,
     /// The documents to delete.
     pub deleted: Vec<DocumentKey>,
     /// The number of submitted documents that equal the published ones.
@@ -164,7 +166,7 @@ impl DefinitionStore {
         }
         .consequences();
         consequences.warnings.splice(0..0, warnings);
-        Ok(ValidatedPublish { compiled, next, changed, deleted, unchanged, exited, states, consequences })
+        Ok(ValidatedPublish { compiled, next, changed, submitted, deleted, unchanged, exited, states, consequences })
     }
 
     /// Returns the submitted documents that are new, or differ from those of `version`.

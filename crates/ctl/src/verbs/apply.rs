@@ -3,18 +3,22 @@
 use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
+use tonic::Status;
+use tonic_types::StatusExt;
 
 use super::delete::{EnrolmentAction, failure};
-use super::documents::{self, DocumentPaths};
+use super::documents;
+use super::unseen_edits::UnseenEdits;
+use super::working_copy::{WorkingCopy, WorkingCopyArgs};
 use crate::verbs::by::by;
-use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
+use crate::{CliError, ClusterConnection, CommandOutput};
 
 /// Publish documents.
 #[derive(Debug, clap::Args)]
 pub struct ApplyArgs {
     #[command(flatten)]
-    sources: DocumentPaths,
-    /// Also delete every published document that is not in these files
+    copy: WorkingCopyArgs,
+    /// Also delete the documents that were applied from these directories, and have left the files
     #[arg(long)]
     prune: bool,
     /// What happens to customers who are enrolled in a pruned journey [default: finish, or exit for a broadcast]
@@ -26,7 +30,7 @@ pub struct ApplyArgs {
     /// Do not wait until every shard uses the new version
     #[arg(long)]
     no_wait: bool,
-    /// Version that your edits are based on; nothing is published if one of the documents has changed since
+    /// Version that your files are based on: overwrite the edits up to it, and refuse to overwrite any later change
     #[arg(long, value_name = "VERSION")]
     edited: Option<u64>,
     /// Your name, for the audit log
@@ -36,30 +40,51 @@ pub struct ApplyArgs {
 
 impl ApplyArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let files = self.sources.read()?;
-        let note = documents::no_documents_note(&files);
-        let running = self.running.unwrap_or_default();
+        let copy = self.copy.read()?;
+        if self.prune {
+            // This fails on a node that does not know sources, and that would therefore delete everybody's documents.
+            UnseenEdits::list(connection, &copy, Vec::new()).await?;
+        }
         let request = pb::ApplyRequest {
-            files,
             running: self.running.map_or(0, i32::from),
             prune: self.prune,
             dry_run: self.dry_run,
             no_wait: self.no_wait,
-            by: self.by,
+            by: self.by.clone(),
             edited_version: self.edited,
-            ..pb::ApplyRequest::default()
+            ..copy.apply_request()
         };
         let response =
             connection.client().ask(request, async |node, request| node.definitions().apply(request).await).await;
-        let response = response.map_err(failure)?;
-        if self.prune && !response.pruned {
-            let problem =
-                format!("the node ignored --prune and deleted nothing; the current version is {}", response.version);
-            return Err(CliError::new(CliExit::Refused, problem, "upgrade all nodes first"));
-        }
-        let text = note.into_iter().chain([text(&response, self.dry_run, running)]).collect::<Vec<_>>().join("\n");
-        Ok(CommandOutput::new(json::from_pb(&response), text))
+        let mut response = match response {
+            Ok(response) => response,
+            Err(status) => return Err(self.explain(connection, &copy, status).await),
+        };
+        response.absent_journeys.retain(|journey| !copy.has_left_out(&journey.owner));
+        let note = documents::no_documents_note(&copy.files);
+        let result = text(&response, self.dry_run, self.running.unwrap_or_default());
+        let lines = note.into_iter().chain([result]).chain(response.absent_journeys.iter().map(absence));
+        Ok(CommandOutput::new(json::from_pb(&response), lines.collect::<Vec<_>>().join("\n")))
     }
+
+    /// Adds the edits that have caused a refusal, which do not fit into a status.
+    async fn explain(&self, connection: &ClusterConnection, copy: &WorkingCopy, status: Status) -> CliError {
+        if status.get_details_error_info().is_some_and(|info| info.reason == "UNSEEN_EDITS")
+            && let Ok(edits) = UnseenEdits::in_the_way(connection, copy, self.prune).await
+            && !edits.by_name.is_empty()
+            && let Ok(refusal) = edits.refusal(connection, &self.copy.arguments()).await
+        {
+            return refusal;
+        }
+        failure(status)
+    }
+}
+
+fn absence(pb::Definition { id, owner, .. }: &pb::Definition) -> String {
+    format!(
+        "warning: Journey/{id} has left {owner}, and still sends: apply all your files with --prune, or run \
+         `baton delete journey {id}`"
+    )
 }
 
 pub(super) fn text(response: &pb::ApplyResponse, dry_run: bool, running: EnrolmentAction) -> String {

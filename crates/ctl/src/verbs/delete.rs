@@ -63,6 +63,7 @@ impl DeleteArgs {
             dry_run,
             no_wait,
             by,
+            tool: "baton delete".to_owned(),
         };
         let response =
             connection.client().ask(request, async |node, request| node.definitions().delete(request).await).await;
@@ -80,6 +81,7 @@ impl DeleteArgs {
 pub(super) fn failure(status: Status) -> CliError {
     let advice = match status.get_details_error_info().map(|info| info.reason).as_deref() {
         Some("EDITED_MEANWHILE") => "run `baton get -o json` to see the current text and the version for --edited",
+        Some("UNSEEN_EDITS") => "run `baton diff` to see the edits",
         Some("STILL_REFERENCED") => {
             "change or delete those documents first; enrolments must finish, follow a newer version, or exit, and pending messages must be sent or dropped"
         }

@@ -7,10 +7,12 @@ use similar::Algorithm;
 use similar::udiff::unified_diff;
 
 use super::delete::failure;
-use super::documents::{self, DocumentPaths};
+use super::documents;
 use super::journey::audience;
 use super::journey::preview::effects;
+use super::unseen_edits::{UnseenEdits, describe};
 use super::validate::{build_output, validate};
+use super::working_copy::WorkingCopyArgs;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Unchanged lines that are shown before and after a change.
@@ -23,7 +25,7 @@ const MESSAGES_MAX: usize = 20;
 #[derive(Debug, clap::Args)]
 pub struct DiffArgs {
     #[command(flatten)]
-    sources: DocumentPaths,
+    copy: WorkingCopyArgs,
     /// Also list the documents that `apply --prune` would delete
     #[arg(long)]
     prune: bool,
@@ -37,7 +39,8 @@ pub struct DiffArgs {
 
 impl DiffArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
-        let files = self.sources.read()?;
+        let copy = self.copy.read()?;
+        let files = &copy.files;
         let client = connection.client();
         let checked = validate(connection, files.clone()).await?;
         if !checked.errors.is_empty() {
@@ -46,7 +49,9 @@ impl DiffArgs {
         let mut value = json::from_pb(&checked);
         let mut parts = checked.changes.iter().map(unified).collect::<Vec<_>>();
         if self.prune {
-            let request = pb::ApplyRequest { files: files.clone(), prune: true, dry_run: true, ..Default::default() };
+            // Unseen edits are listed below, and must not stop this dry run.
+            let edited_version = Some(u64::MAX);
+            let request = pb::ApplyRequest { prune: true, dry_run: true, edited_version, ..copy.apply_request() };
             let applied = client.ask(request, async |node, request| node.definitions().apply(request).await).await;
             let deleted = applied.map_err(failure)?.deleted;
             value["deleted"] = deleted.iter().map(json::from_pb).collect();
@@ -57,7 +62,14 @@ impl DiffArgs {
         }
         let exit = if self.exit_code && !parts.is_empty() { CliExit::Violations } else { CliExit::Success };
         parts.push(format!("{} would change", counted(parts.len(), "document")));
-        parts.extend(documents::no_documents_note(&files));
+        parts.extend(documents::no_documents_note(files));
+        // A cluster that is being upgraded lists no edits, and refuses none.
+        let edits = UnseenEdits::in_the_way(connection, &copy, self.prune).await.unwrap_or_default().by_name;
+        if !edits.is_empty() {
+            value["unseen_edits"] = edits.values().map(json::from_pb).collect();
+            let lines = edits.values().map(describe).collect::<Vec<_>>().join("\n");
+            parts.push(format!("`baton apply` refuses to overwrite these edits until you run `baton pull`:\n{lines}"));
+        }
         if !self.no_effects && !checked.changes.is_empty() {
             let request = pb::PreviewRequest { files: files.clone(), sample_size: 0 };
             let preview = client.ask(request, async |node, request| node.journeys().preview(request).await).await?;
@@ -68,7 +80,7 @@ impl DiffArgs {
                 effects(&preview)
             });
             if !preview.counts_withheld {
-                let (values, texts) = audiences(connection, &checked.messages, &files).await?;
+                let (values, texts) = audiences(connection, &checked.messages, files).await?;
                 value["audiences"] = values.into();
                 parts.extend(texts);
             }
@@ -113,11 +125,15 @@ fn unified(pb::DocumentChange { name, text, published, .. }: &pb::DocumentChange
         Some(published) => (format!("{name} (version {})", published.version), published.text.as_str()),
         None => ("/dev/null".to_owned(), ""),
     };
-    let lines = |text: &str| text.lines().flat_map(|line| [line, "\n"]).collect::<String>();
-    let old = lines(old);
-    let new = lines(text);
-    if old == new {
+    if old.lines().eq(text.lines()) {
         return format!("{name} differs only in its line endings");
     }
-    unified_diff(Algorithm::default(), &old, &new, CONTEXT_LINES, Some((&old_name, name))).trim_end().to_owned()
+    unified_texts((&old_name, old), (name, text))
+}
+
+/// Compares two texts, each given with its title, and ignores their line endings.
+pub(super) fn unified_texts((old_title, old): (&str, &str), (new_title, new): (&str, &str)) -> String {
+    let lines = |text: &str| text.lines().flat_map(|line| [line, "\n"]).collect::<String>();
+    let titles = Some((old_title, new_title));
+    unified_diff(Algorithm::default(), &lines(old), &lines(new), CONTEXT_LINES, titles).trim_end().to_owned()
 }

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use baton_wire::pb::v1 as pb;
 
+use super::working_copy::WorkingCopy;
 use crate::CliError;
 
 /// The extensions of document files, in any letter case.
-const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
+pub(super) const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// The paths of a command whose only arguments are documents, so that `--file` is optional.
 #[derive(Debug, clap::Args)]
@@ -25,7 +26,21 @@ pub(super) struct DocumentPaths {
 
 impl DocumentPaths {
     pub(super) fn read(&self) -> Result<Vec<pb::DocumentFile>, CliError> {
-        DocumentSources { files: self.files.iter().chain(&self.paths).cloned().collect() }.read()
+        self.sources().read()
+    }
+
+    /// Returns the paths as arguments, for a command that the user is advised to run.
+    pub(super) fn arguments(&self) -> String {
+        let quoted = |path: &PathBuf| match path.to_string_lossy() {
+            text if text == "-" => "DIRECTORY".to_owned(),
+            text if text.contains(' ') => format!("'{text}'"),
+            text => text.into_owned(),
+        };
+        self.files.iter().chain(&self.paths).map(quoted).collect::<Vec<_>>().join(" ")
+    }
+
+    pub(super) fn sources(&self) -> DocumentSources {
+        DocumentSources { files: self.files.iter().chain(&self.paths).cloned().collect() }
     }
 }
 
@@ -45,6 +60,11 @@ impl DocumentSources {
             return Err(CliError::usage("no documents found in the given paths", advice));
         }
         Ok(files)
+    }
+
+    /// Returns the request with which `baton apply` publishes the documents by default.
+    pub fn apply_request(&self) -> Result<pb::ApplyRequest, CliError> {
+        Ok(WorkingCopy::new(self, self.read()?, None)?.apply_request())
     }
 
     /// Reads the named files, and the files in the directories that have one of `extensions`.

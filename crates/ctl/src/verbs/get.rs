@@ -37,7 +37,10 @@ impl GetArgs {
     }
 }
 
-async fn get(connection: &ClusterConnection, request: &pb::GetDefinitionRequest) -> Result<pb::Definition, CliError> {
+pub(super) async fn get(
+    connection: &ClusterConnection,
+    request: &pb::GetDefinitionRequest,
+) -> Result<pb::Definition, CliError> {
     let call = async |node: Node, request| node.definitions().get(request).await;
     Ok(connection.client().ask(request.clone(), call).await?)
 }

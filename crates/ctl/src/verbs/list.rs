@@ -27,16 +27,20 @@ impl ListArgs {
         let states = if request.kind == "Journey" { states(connection).await } else { BTreeMap::new() };
         let row = |document: &pb::Definition| {
             let published = display::format_time(document.publish_time);
-            [document.kind.clone(), document.id.clone(), document.version.to_string(), published]
+            let pb::Definition { kind, id, version, by, source, .. } = document.clone();
+            [kind, id, version.to_string(), published, by, source]
         };
         let text = if states.is_empty() {
-            table(["KIND", "ID", "VERSION", "PUBLISHED"], definitions.iter().map(row))
+            table(["KIND", "ID", "VERSION", "PUBLISHED", "BY", "SOURCE"], definitions.iter().map(row))
         } else {
-            let with_state = |[kind, id, version, published]: [String; 4]| {
+            let with_state = |[kind, id, version, published, by, source]: [String; 6]| {
                 let state = states.get(&id).cloned().unwrap_or_default();
-                [kind, id, version, published, state]
+                [kind, id, version, published, by, source, state]
             };
-            table(["KIND", "ID", "VERSION", "PUBLISHED", "STATE"], definitions.iter().map(row).map(with_state))
+            table(
+                ["KIND", "ID", "VERSION", "PUBLISHED", "BY", "SOURCE", "STATE"],
+                definitions.iter().map(row).map(with_state),
+            )
         };
         let text = text + &self.limit.note(is_truncated, "documents");
         Ok(CommandOutput::new(list("definitions", definitions.iter().map(json::from_pb), is_truncated), text))

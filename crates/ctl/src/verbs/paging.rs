@@ -53,6 +53,7 @@ paged_calls! {
     customers.search(pb::SearchCustomersRequest) -> pb::SearchCustomersResponse;
     customers.timeline(pb::TimelineRequest) -> pb::TimelineResponse;
     definitions.list(pb::ListDefinitionsRequest) -> pb::ListDefinitionsResponse;
+    definitions.list_edits(pb::ListEditsRequest) -> pb::ListEditsResponse;
     journeys.get_audience(pb::GetAudienceRequest) -> pb::Audience;
     journeys.simulate(pb::SimulateRequest) -> pb::SimulateResponse;
     messages.list(pb::ListMessagesRequest) -> pb::ListMessagesResponse;

@@ -137,12 +137,8 @@ impl ProposalVerb {
             Self::Approve(verb) => {
                 let call = async |node: Node, request| node.proposals().approve(request).await;
                 let approved = client.ask(decision(verb), call).await?;
-                let reminder = format!(
-                    "\nMake the same change in your files, or the next `baton apply` will undo it: \
-                     baton proposal show {} --patch | git apply --unidiff-zero",
-                    approved.number
-                );
-                let reminder = if is_fit(&approved) { "" } else { &reminder };
+                let reminder =
+                    if is_fit(&approved) { "" } else { "\nRun `baton pull` to bring this change into your files" };
                 let text = format!("published as version {}{reminder}", approved.published_version);
                 CommandOutput::new(json::from_pb(&approved), text)
             }

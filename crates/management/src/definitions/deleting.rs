@@ -13,7 +13,7 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use tonic::Request;
 
-use super::{DefinitionService, parse_exit_running};
+use super::{DefinitionService, parse_exit_running, parse_tool};
 
 /// The most names in one call: as many documents as a set can have.
 const NAMES_MAX: usize = 2_000;
@@ -78,7 +78,7 @@ fn name_of(journey: &str) -> String {
 }
 
 fn parse(request: pb::DeleteDefinitionsRequest, by: &AuditActor) -> Result<ApplyRequest, RequestError> {
-    let pb::DeleteDefinitionsRequest { workspace, names, running, dry_run, no_wait, .. } = request;
+    let pb::DeleteDefinitionsRequest { workspace, names, running, dry_run, no_wait, tool, .. } = request;
     check_workspace(workspace)?;
     if !(1..=NAMES_MAX).contains(&names.len()) {
         return Err(invalid_field(
@@ -98,6 +98,7 @@ fn parse(request: pb::DeleteDefinitionsRequest, by: &AuditActor) -> Result<Apply
         dry_run,
         wait: !no_wait,
         by: by.clone(),
+        tool: parse_tool(tool)?,
         delete: DeleteSelection::Named(names),
         exit,
         let_finish: running == i32::from(pb::Running::Pin),

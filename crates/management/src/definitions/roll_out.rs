@@ -47,6 +47,7 @@ impl DefinitionService {
             dry_run,
             wait: true,
             by: by.clone(),
+            tool: "a roll-out".to_owned(),
             base_version: edited,
             ..ApplyRequest::default()
         };

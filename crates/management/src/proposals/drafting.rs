@@ -2,6 +2,7 @@
 
 use baton_control::definitions::requests::{ApplyRequest, DocumentChange, DocumentView, change_to_pb};
 use baton_jobs::results::earnings::journey_insight;
+use baton_model::authorship::DocumentAuthorship;
 use baton_model::ids::DefinitionsVersion;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::invalid_field;
@@ -121,6 +122,7 @@ fn patch_of(changes: &[DocumentChange]) -> String {
         file: new_file(name),
         first_line: 1,
         text: String::new(),
+        authorship: DocumentAuthorship::default(),
     };
     let before: Vec<_> = changes.iter().map(|it| it.before.clone().unwrap_or_else(|| absent(&it.name))).collect();
     patch(&before.iter().zip(changes.iter().map(|change| change.text.as_str())).collect::<Vec<_>>())

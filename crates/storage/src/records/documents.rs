@@ -2,7 +2,8 @@
 //! for cluster-wide state).
 //!
 //! Key: kind 0x40, the document's kind, 0x00, its id, 0x00, and the version that published the revision, big endian.
-//! Every change has its own row. Value: layout version 1.
+//! Every change has its own row. Value: layout version 1, or layout version 2, which adds the authorship. Only the
+//! authorship of a row is ever rewritten.
 //!
 //! A row with empty text records a deletion. If the customers of a deleted journey exit, there is also a row of the
 //! kind [`JOURNEY_EXIT`].
@@ -10,17 +11,21 @@
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
 
+use baton_model::authorship::{DocumentAuthorship, EditMark, EditMarks};
 use baton_model::document_kind::DocumentKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
-use super::layout::layout_struct;
+use super::layout::{Layout, layout_struct};
 use super::{ReadRowError, key, layout};
 
-/// The layout version that this release writes.
+/// The layout version of a row without authorship.
 pub(crate) const VERSION: u8 = 1;
+
+/// The layout version of a row with authorship.
+const VERSION_WITH_AUTHORSHIP: u8 = 2;
 
 /// The kind of the rows that end a journey's enrolments of all earlier versions. They have the journey's id and no
 /// text.
@@ -57,6 +62,8 @@ pub struct PublishedDocument {
     pub first_line: u32,
     /// The source text; empty if this version deleted the document.
     pub text: String,
+    /// `None` for a state row, and for a revision from before data format 11.
+    pub authorship: Option<DocumentAuthorship>,
 }
 
 impl PublishedDocument {
@@ -71,12 +78,24 @@ impl PublishedDocument {
     }
 }
 
-layout_struct!(PublishedDocument { kind, id, version, published_at, schema, file, first_line, text });
+layout_struct!(PublishedDocument { kind, id, version, published_at, schema, file, first_line, text } without {
+    authorship
+});
+layout_struct!(DocumentAuthorship { by, source, owner, edits });
+layout_struct!(EditMarks { by_cluster });
+layout_struct!(EditMark { version, published_at });
 
 /// Returns the write that stores a revision.
 pub fn document_write(document: &PublishedDocument) -> RowWrite {
     let key = key::document(&document.kind, &document.id, document.version);
-    RowWrite { key, value: Some(layout::encode_row(VERSION, document)) }
+    let value = match &document.authorship {
+        None => layout::encode_row(VERSION, document),
+        Some(authorship) => layout::encode_row_with(VERSION_WITH_AUTHORSHIP, |out| {
+            document.put(out);
+            authorship.put(out);
+        }),
+    };
+    RowWrite { key, value: Some(value) }
 }
 
 /// Returns the kind and id of every document ever published, in order. Reads only one revision of each.
@@ -139,5 +158,11 @@ pub fn named_documents_at<'n>(
 }
 
 fn read(row: &Row) -> Result<PublishedDocument, ReadRowError> {
-    layout::decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("document", &row.key, cause))
+    let document = if row.value.first() == Some(&VERSION) {
+        layout::decode_row(VERSION, &row.value)
+    } else {
+        layout::decode_row(VERSION_WITH_AUTHORSHIP, &row.value)
+            .map(|(document, authorship)| PublishedDocument { authorship: Some(authorship), ..document })
+    };
+    document.map_err(|cause| ReadRowError::row("document", &row.key, cause))
 }

@@ -14,7 +14,7 @@ use crate::api::{ConsoleApi, with_timeout};
 use crate::editor::starters::{SUBSCRIBERS, blank};
 use crate::error::ConsoleError;
 use crate::page_url::PageUrl;
-use crate::pages::publish::PUBLISH_TIMEOUT;
+use crate::pages::publish::{PUBLISH_TIMEOUT, TOOL};
 use crate::visitor::ConsoleVisitor;
 
 pub(super) const TOPIC: &str = "newsletter";
@@ -61,6 +61,7 @@ pub(crate) async fn save(visitor: &ConsoleVisitor, form: &PageUrl) -> Result<(),
     let request = pb::ApplyRequest {
         files,
         by: visitor.name.clone(),
+        tool: TOOL.to_owned(),
         edited_version: Some(form.number("version")),
         ..Default::default()
     };

@@ -36,10 +36,7 @@ impl RollOutArgs {
         let response = connection.client().ask(request, call).await.map_err(failure)?;
         let mut text = apply::text(&response.applied.clone().unwrap_or_default(), dry_run, EnrolmentAction::Finish);
         if !response.patch.is_empty() {
-            text = format!(
-                "{text}\n\nMake the same change in your files, or the next `baton apply` will undo it:\n\n{}",
-                response.patch
-            );
+            text = format!("{text}\n\nRun `baton pull` to bring this change into your files:\n\n{}", response.patch);
         }
         Ok(CommandOutput::new(json::from_pb(&response), text))
     }

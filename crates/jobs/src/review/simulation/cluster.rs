@@ -145,6 +145,7 @@ impl InMemoryCluster {
             file: "shop.yaml".to_owned(),
             first_line: 1,
             text: self.journey.clone(),
+            authorship: baton_model::authorship::DocumentAuthorship::default(),
         };
         let experiment = latest_experiments[0].clone();
         let results = JourneyResults {

@@ -51,6 +51,7 @@ proptest! {
         check::<DedupEntry>(&choices, flip);
         check::<DecisionRecord>(&choices, flip);
         check::<PublishedDocument>(&choices, flip);
+        check::<baton_model::authorship::DocumentAuthorship>(&choices, flip);
         check::<ClusterRecord>(&choices, flip);
         check::<NodeRecord>(&choices, flip);
         check::<PlacementRecord>(&choices, flip);

@@ -73,7 +73,7 @@ pub const CRATES: &[CrateRule] = &[
     row("baton-ingress",         CrateKind::Adapter,   &["baton-model", "baton-governance", "baton-source", "baton-journey", "baton-mail", "baton-provider-recipe", "baton-customer", "baton-ports", "baton-storage", "baton-providers", "baton-telemetry", "baton-control", "baton-delivery", "baton-worker", "baton-api"]),
     row("baton-node",            CrateKind::Program,   &["baton-model", "baton-source", "baton-ports", "baton-net", "baton-storage", "baton-consensus", "baton-actors", "baton-providers", "baton-brokers", "baton-telemetry", "baton-rpc", "baton-console", "baton-http", "baton-config", "baton-control", "baton-delivery", "baton-worker", "baton-api", "baton-management", "baton-ingress", "baton-jobs"]),
     row("baton-scenario",        CrateKind::Program,   &["baton-model", "baton-stats", "baton-journey", "baton-customer", "baton-text"]),
-    row("baton-ctl",             CrateKind::Program,   &["baton-model", "baton-importer", "baton-wire", "baton-net", "baton-client", "baton-backup", "baton-files", "baton-text"]),
+    row("baton-ctl",             CrateKind::Program,   &["baton-model", "baton-journey", "baton-importer", "baton-wire", "baton-net", "baton-client", "baton-backup", "baton-files", "baton-text"]),
     // The tests of programs use `xtask` to check the commands in the manual.
     row("xtask",                 CrateKind::Developer, &[]),
     row("baton-local-cluster",   CrateKind::Program,   &[]),
