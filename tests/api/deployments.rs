@@ -102,6 +102,28 @@ steps:
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_short_form_is_pulled_and_pruned_only_with_its_owner() {
+    let (cluster, checkout) = deployed().await;
+    let welcome = |text: &str| {
+        journey("welcome", "{event: Joined}").replace("template: note", &format!("template: {{text: {text}}}"))
+    };
+    checkout.write("journeys/shared.yaml", CHANNEL);
+    checkout.write("journeys/welcome.yaml", &welcome("One"));
+    checkout.write("journeys/code.yaml", "{kind: Template, id: code, send: {channel: app}, text: Code}");
+    checkout.run("baton apply journeys").await;
+    cluster.edit_in_console(&welcome("Two")).await;
+    has(&checkout.refused("baton apply journeys").await, "overwrite 1 edit ");
+    assert!(!checkout.run("baton pull journeys").await.contains("welcome-tell"));
+    assert_eq!(checkout.read("journeys/welcome.yaml"), welcome("Two"));
+    checkout.write("journeys/welcome.yaml", &welcome("Three"));
+    has(&checkout.run("baton apply journeys --prune").await, "1 document published, 4 unchanged");
+
+    checkout.run("mkdir copy\nbaton pull copy\nbaton validate copy").await;
+    let pruned = checkout.run("rm journeys/code.yaml journeys/welcome.yaml\nbaton apply journeys --prune").await;
+    has(&pruned, "4 documents deleted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_laptop_and_a_pipeline_are_one_source_and_another_repository_is_not() {
     let (cluster, pipeline) = deployed().await;
     let laptop = pipeline.clone_at("HEAD").await;

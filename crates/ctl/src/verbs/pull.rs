@@ -166,7 +166,7 @@ async fn published_versions(connection: &ClusterConnection) -> Result<BTreeMap<S
     let mut pages = Pages::new(connection, pb::ListDefinitionsRequest { page_size: PAGE_SIZE, ..Default::default() });
     let mut versions = BTreeMap::new();
     while let Some(page) = pages.try_next().await? {
-        let written = page.definitions.iter().filter(|document| document.kind != "Fit");
+        let written = page.definitions.iter().filter(|document| document.kind != "Fit" && document.part_of.is_empty());
         versions.extend(written.map(|document| (unseen_edits::name(document), document.version)));
     }
     Ok(versions)
