@@ -23,8 +23,28 @@ use crate::shell::{require, run, try_run};
 const BUSY: &str = "[actors]\ncustomer_queue_max = 1\n";
 
 /// Creates a copy of the repository without build output, and a project next to it.
-const PREPARE: &str = r#"mkdir baton shop && echo {} > shop/package.json
+pub(crate) const PREPARE: &str = r#"mkdir baton shop && echo {} > shop/package.json
 (cd "$SOURCES" && git ls-files clients proto | tar -cf - -T -) | tar -xf - -C baton"#;
+
+/// Delivers the channel `email` into a file in the node's directory.
+pub(crate) const EMAIL_FILE: &str = r#"
+[delivery]
+providers.emails = {type = "file", path = "emails.jsonl"}
+channels.email.providers = ["emails"]
+"#;
+
+/// The template that the page's programs send.
+pub(crate) const LOGIN_CODE: &str = "
+{kind: Channel, id: email, type: email}
+---
+{kind: Template, id: login-code, subject: Your login code, text: 'Your code is {{ context.code }}.'}
+---
+kind: Journey
+id: login-code
+category: transactional
+entry: {api: true, key: event.properties.idempotency_key}
+steps: [{id: send, message: {channel: email, template: login-code}}]
+";
 
 /// What the tests of each package send: event `n` has the id `n`, and belongs to customer `c{n % CUSTOMERS}`.
 const EVENTS: usize = 10_000;
@@ -134,7 +154,7 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
         ..LocalClusterConfig::temporary(baton(), 3)
     };
     // Most batches then have events to retry, which later batches must not overtake.
-    config.every_node.settings = "actors.customer_queue_max = 16".parse().unwrap();
+    config.every_node.settings = format!("actors.customer_queue_max = 16\n{EMAIL_FILE}").parse().unwrap();
     let mut cluster = LocalCluster::start(config).await.unwrap();
     let admin = TestCaller::admin(&cluster, 1);
     admin.until_settled().await;
@@ -144,9 +164,20 @@ async fn check(Language { heading, probe, customer, tests }: Language) -> Result
     let exports = format!("export BATON_KEY={key} BATON_CA=ca.pem BATON_ENDPOINT={endpoints}");
     let blocks = page::blocks(page::section(&text, "TLS and API keys"));
     let (_, secured) = blocks.iter().find(|(of, _)| *of == language).unwrap();
-    std::fs::write(&file, program.replace(plain, &secured.replace("https://baton.shop.example:7400", &endpoints)))
-        .unwrap();
+    let program = program.replace(plain, &secured.replace("https://baton.shop.example:7400", &endpoints));
+    std::fs::write(&file, &program).unwrap();
     assert_eq!(run(&shop, &format!("{exports}\n{start}")).await, output);
+
+    admin.apply(LOGIN_CODE).await;
+    let blocks = page::blocks(page::section(&text, "Messages and groups"));
+    let (_, calls) = blocks.iter().find(|(of, _)| *of == language).unwrap();
+    std::fs::write(&file, program.replace("client.close()", &format!("{calls}\nclient.close()"))).unwrap();
+    run(&shop, &format!("{exports}\n{start}")).await;
+    assert!(admin.run(&format!("message list --customer {customer}")).await.contains("login-code"));
+    eventually("the fan-outs reach the customer", async || {
+        admin.run(&format!("customer timeline {customer}")).await.contains("Invoice Paid").then_some(())
+    })
+    .await;
 
     admin.run("feed create shop --types event").await;
     outlives_a_leader(&mut cluster, &shop, &format!("{exports}\n{tests}")).await;

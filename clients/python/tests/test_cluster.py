@@ -2,19 +2,22 @@
 
 import os
 import socket
+import time
 import unittest
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import grpc
+from google.protobuf.json_format import MessageToDict
 
-from baton import Client, IngestError, error_reason, track
+from baton import Client, FanOut, IngestError, error_reason, group, identify, track
 from baton.admin.v1.cluster_pb2 import DrainRequest
 from baton.admin.v1.cluster_pb2_grpc import ClusterServiceStub
-from baton.v1.customer_pb2 import GetCustomerRequest
+from baton.v1.customer_pb2 import GetCustomerRequest, TimelineRequest
 from baton.v1.customer_pb2_grpc import CustomerServiceStub
 from baton.v1.event_pb2 import Accepted, EventResult, IngestResponse
-from baton.v1.message_pb2 import SendMessageRequest
+from baton.v1.message_pb2 import GetMessageContentRequest
 from baton.v1.message_pb2_grpc import MessageServiceStub
 
 ENDPOINTS, CA, KEY = (os.environ[name] for name in ("BATON_ENDPOINT", "BATON_CA", "BATON_KEY"))
@@ -81,9 +84,58 @@ class ClusterTest(unittest.TestCase):
                 with Client(endpoints, ca=CA, key=KEY) as client:
                     customer = CustomerServiceStub(client.channel).Get(GetCustomerRequest(customer_id="bob"))
                     self.assertEqual(customer.customer_id, "bob")
-                request = SendMessageRequest(customer_id="bob", template="unpublished", idempotency_key="1")
                 with Client(endpoints, ca=CA, key=KEY) as client, self.assertRaisesRegex(grpc.RpcError, "unpublished"):
-                    MessageServiceStub(client.channel).Send(request)
+                    client.send("bob", "unpublished", idempotency_key="1")
+
+    def test_send_delivers_one_message_for_a_key(self) -> None:
+        # A `Struct` could not hold this number.
+        code = {"code": 2**53 + 1}
+        first, again = (
+            self.client.send("sam", "login-code", code, idempotency_key="1", traits={"email": "sam@example.com"})
+            for _ in range(2)
+        )
+        self.assertEqual((again.message_id, again.duplicate), (first.message_id, True))
+        request = GetMessageContentRequest(customer_id="sam", message_id=first.message_id)
+        content = MessageServiceStub(self.client.channel).GetContent(request)
+        self.assertEqual((content.to, content.text), ("sam@example.com", "Your code is 9007199254740993."))
+        other = self.client.send("sam", "login-code", code, idempotency_key="2", headers={"X-Mixed-Case": "1"})
+        self.assertNotIn(other.message_id, ("", first.message_id))
+
+    def test_send_says_why_there_is_no_message(self) -> None:
+        response = self.client.send("nameless", "login-code", {"code": 1}, idempotency_key="1")
+        self.assertEqual((response.message_id, response.state, response.reason), ("", "not_sent", "unreachable"))
+
+    def finish(self, start: Callable[[], FanOut]) -> FanOut:
+        """Repeats a call, which returns the same fan-out, until that has ended."""
+        deadline = time.monotonic() + 60
+        while (fan_out := start()).state == "running":
+            self.assertLess(time.monotonic(), deadline, fan_out)
+        return fan_out
+
+    def test_groups_are_joined_and_updated(self) -> None:
+        def group_of(customer: str) -> object:
+            request = GetCustomerRequest(customer_id=customer)
+            return MessageToDict(CustomerServiceStub(self.client.channel).Get(request).traits)["group"]
+
+        trial = {"plan": "trial", "days": 14, "seats": 2}
+        self.client.ingest([group("gil", "tea", trial), group("gus", "tea"), group("guy", "coffee", trial)])
+        self.finish(lambda: self.client.update_group("tea", {"plan": "pro", "days": None}, message_id="upgrade"))
+        self.assertEqual(group_of("gil"), {"id": "tea", "plan": "pro", "seats": 2})
+        self.assertEqual(group_of("gus"), {"id": "tea", "plan": "pro"})
+        self.assertEqual(group_of("guy"), {"id": "coffee", **trial})
+        self.assertNotEqual(*(self.client.update_group("tea", {"seats": seats}).id for seats in (3, 4)))
+
+    def test_members_get_a_fan_out_once(self) -> None:
+        def payments(customer: str) -> list[object]:
+            entries = CustomerServiceStub(self.client.channel).Timeline(TimelineRequest(customer_id=customer)).entries
+            return [MessageToDict(entry.event.properties) for entry in entries if entry.event.name == "Paid"]
+
+        self.client.ingest([group("fay", "cocoa"), identify("fox", {"lists": ["payers"]})])
+        for _ in range(2):
+            self.finish(lambda: self.client.fan_out("Paid", {"total": 1}, group_id="cocoa", message_id="paid-1"))
+            self.finish(lambda: self.client.fan_out("Paid", {"total": 2}, list_name="payers", message_id="paid-2"))
+        self.assertEqual((payments("fay"), payments("fox")), ([{"total": 1}], [{"total": 2}]))
+        self.assertRaisesRegex(grpc.RpcError, "group_id", self.client.fan_out, "Paid", message_id="paid-3")
 
     def test_a_watch_fails_over(self) -> None:
         with socket.socket() as closed:

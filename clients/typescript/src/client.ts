@@ -1,4 +1,4 @@
-/** The client of a cluster, with retries and failover for events. */
+/** The client of a cluster, with retries and failover. */
 
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,10 +7,12 @@ import { Code, ConnectError, createClient, type Client as ServiceClient } from "
 import { type ChangesOptions, follow } from "./changes.js";
 import { connect } from "./connection.js";
 import { batches, Delivery, isPending, retryAfterMs, UNKNOWN } from "./delivery.js";
-import { type EventFields, fromFields } from "./events.js";
+import { type EventFields, fromFields, group, json, track } from "./events.js";
 import type { ClusterUpdate } from "./gen/baton/admin/v1/cluster_pb.js";
 import { type Event, type EventResult, EventService } from "./gen/baton/v1/event_pb.js";
+import { type FanOut, FanOutService } from "./gen/baton/v1/fan_out_pb.js";
 import type { ChangeBatch } from "./gen/baton/v1/feed_pb.js";
+import { MessageService, type SendMessageResponse } from "./gen/baton/v1/message_pb.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, CALL_MS_MAX, Nodes, RETRY_MS } from "./nodes.js";
 import { failoverTransport } from "./transport.js";
 import { watch } from "./watch.js";
@@ -37,6 +39,24 @@ export interface IngestOptions {
   timeoutMs?: number;
   /** Further headers, such as `traceparent`. */
   headers?: Record<string, string>;
+}
+
+export interface SendOptions extends IngestOptions {
+  /** Identifies the message among those with this customer and template, such as an order number. */
+  idempotencyKey: string;
+  /** Traits of the customer, such as the address in `email`. */
+  traits?: object;
+}
+
+/** The event's id, and either a group or a list. */
+export type FanOutOptions = IngestOptions & { messageId: string } & (
+    | { groupId: string; list?: never }
+    | { list: string; groupId?: never }
+  );
+
+export interface UpdateGroupOptions extends IngestOptions {
+  /** The id of the event that the members get. The default is a random one. */
+  messageId?: string;
 }
 
 /** Some events have no final result. It is safe to send them again. */
@@ -96,7 +116,7 @@ export class Client {
     let pending = all.filter(isPending);
     while (pending.length > 0) {
       const count = pending.length;
-      const failure = await this.#send(pending, deadline, headers);
+      const failure = await this.#ingestOnce(pending, deadline, headers);
       pending = pending.filter(isPending);
       if (pending.length === 0) break;
       backoff = pending.length < count ? BACKOFF_MS_MIN : Math.min(2 * backoff, BACKOFF_MS_MAX);
@@ -107,6 +127,57 @@ export class Client {
       await sleep(wait);
     }
     return all.map(({ latest }) => latest);
+  }
+
+  /**
+   * Sends one transactional template, and returns once the message is durably queued.
+   *
+   * The template reads the properties as `context.NAME`. The response has no `messageId` if its `state` is `not_sent`
+   * or `pending`.
+   *
+   * @throws {ConnectError} The cluster refused the request, or the time is up. It is safe to repeat the call with the
+   * same `idempotencyKey`.
+   */
+  async send(
+    customerId: string,
+    template: string,
+    properties: object,
+    { idempotencyKey, traits = {}, ...options }: SendOptions,
+  ): Promise<SendMessageResponse> {
+    const values = { propertiesJson: json(properties), traitsJson: json(traits) };
+    return this.service(MessageService).send({ customerId, template, idempotencyKey, ...values }, options);
+  }
+
+  /**
+   * Gives one event to every member of a group or a list.
+   *
+   * Returns once the fan-out is stored durably. If its `state` is `running`, it continues in the cluster.
+   *
+   * @throws {ConnectError} The cluster refused the request, or the time is up. It is safe to repeat the call with the
+   * same `messageId`.
+   */
+  async fanOut(
+    name: string,
+    properties: object,
+    { groupId, list, messageId, ...options }: FanOutOptions,
+  ): Promise<FanOut> {
+    // A random id would make a repeated call a second event, so the cluster refuses a missing one.
+    const event = track("", name, properties, { messageId: messageId ?? "" });
+    return this.service(FanOutService).start({ groupId, list, event }, options);
+  }
+
+  /**
+   * Sets traits of a group for all its members, with a fan-out. A trait with the value `null` is removed.
+   *
+   * @throws {ConnectError} The cluster refused the request, or the time is up.
+   */
+  async updateGroup(
+    groupId: string,
+    traits: object,
+    { messageId, ...options }: UpdateGroupOptions = {},
+  ): Promise<FanOut> {
+    const event = group("", groupId, traits, { messageId });
+    return this.service(FanOutService).start({ groupId, event }, options);
   }
 
   /**
@@ -135,7 +206,7 @@ export class Client {
   }
 
   /** Makes one pass over the pending events, and returns the failure that ended it early. */
-  async #send(
+  async #ingestOnce(
     pending: Delivery[],
     deadline: number,
     headers?: Record<string, string>,

@@ -1,4 +1,4 @@
-/** Constructors for the two most common types of event. */
+/** Constructors for the most common types of event. */
 
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
@@ -17,6 +17,16 @@ export function identify(customerId: string, traits: object, fields: EventFields
   return event({ type: EventType.IDENTIFY, customerId, traitsJson: json(traits), ...fields });
 }
 
+/**
+ * Creates an event that makes a customer a member of a group, such as a company, instead of any other group.
+ *
+ * The traits describe the group, and change only this customer's copy. `Client.updateGroup` changes all copies.
+ */
+export function group(customerId: string, groupId: string, traits: object = {}, fields: EventFields = {}): Event {
+  const propertiesJson = json({ group_id: groupId });
+  return event({ type: EventType.GROUP, customerId, propertiesJson, traitsJson: json(traits), ...fields });
+}
+
 function event(fields: EventFields): Event {
   return fromFields({ ...fields, messageId: fields.messageId ?? randomUUID() });
 }
@@ -32,7 +42,7 @@ function wellFormed(text: string): string {
   return text.replace(/\\(?:\\|(ud[89a-f][0-9a-f]{2}))/g, (whole, half) => (half ? "\ufffd" : whole));
 }
 
-function json(fields: object): string {
+export function json(fields: object): string {
   const text = JSON.stringify(fields, function (this: Record<string, unknown>, name: string, value: unknown): unknown {
     const expected = alternative(this[name]);
     if (expected) throw new TypeError(`the value of "${name}" cannot be sent: expected ${expected}`);

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer as createHttp2Server } from "node:http2";
 import { createServer } from "node:net";
 import { after, test } from "node:test";
-import { Client, errorReason, identify, track } from "baton-client";
+import { Client, errorReason, group, identify, track } from "baton-client";
 import { ClusterService } from "baton-client/admin/v1/cluster";
 import { CustomerService } from "baton-client/v1/customer";
 import { MessageService } from "baton-client/v1/message";
@@ -74,12 +74,68 @@ test("sends and reads fail over from a frozen node", async (t) => {
   const withFrozen = `${endpoints},${await frozenNode(t)}`;
   const calls = Array.from({ length: 20 }, async () => {
     const own = new Client(withFrozen, { ca, key });
-    const send = own.service(MessageService).send({ customerId: "bob", template: "unpublished", idempotencyKey: "1" });
+    const send = own.send("bob", "unpublished", {}, { idempotencyKey: "1" });
     const read = own.service(CustomerService).get({ customerId: "bob" });
     await assert.rejects(send, /unpublished/);
     assert.equal((await read).customerId, "bob");
   });
   await Promise.all(calls);
+});
+
+test("send delivers one message for a key", async () => {
+  const options = { idempotencyKey: "1", traits: { email: "sam@example.com" } };
+  const { messageId } = await client.send("sam", "login-code", { code: 481516 }, options);
+  const again = await client.send("sam", "login-code", { code: 481516 }, options);
+  assert.deepEqual([again.messageId, again.duplicate], [messageId, true]);
+  const { to, text } = await client.service(MessageService).getContent({ customerId: "sam", messageId });
+  assert.deepEqual([to, text], ["sam@example.com", "Your code is 481516."]);
+  const other = await client.send("sam", "login-code", { code: 1 }, { idempotencyKey: "2" });
+  assert.ok(!["", messageId].includes(other.messageId));
+});
+
+test("send says why there is no message", async () => {
+  const { messageId, state, reason } = await client.send("nameless", "login-code", {}, { idempotencyKey: "1" });
+  assert.deepEqual([messageId, state, reason], ["", "not_sent", "unreachable"]);
+  await assert.rejects(client.send("sam", "login-code", { code: 2 ** 53 }, { idempotencyKey: "3" }), /cannot be sent/);
+});
+
+/**
+ * Repeats a call, which returns the same fan-out, until that has ended.
+ *
+ * @param {() => Promise<import("baton-client").FanOut>} start
+ */
+async function finish(start) {
+  const deadline = performance.now() + 60_000;
+  while ((await start()).state === "running") assert.ok(performance.now() < deadline);
+}
+
+test("groups are joined and updated", async () => {
+  /** @param {string} customerId */
+  const groupOf = async (customerId) => (await client.service(CustomerService).get({ customerId })).traits?.group;
+  const trial = { plan: "trial", days: 14, seats: 2 };
+  await client.ingest([group("gil", "tea", trial), group("gus", "tea"), group("guy", "coffee", trial)]);
+  await finish(() => client.updateGroup("tea", { plan: "pro", days: null }, { messageId: "upgrade" }));
+  assert.deepEqual(await groupOf("gil"), { id: "tea", plan: "pro", seats: 2 });
+  assert.deepEqual(await groupOf("gus"), { id: "tea", plan: "pro" });
+  assert.deepEqual(await groupOf("guy"), { id: "coffee", ...trial });
+  const [one, other] = await Promise.all([3, 4].map((seats) => client.updateGroup("tea", { seats })));
+  assert.notEqual(one?.id, other?.id);
+});
+
+test("members get a fan-out once", async () => {
+  /** @param {string} customerId */
+  const payments = async (customerId) => {
+    const { entries } = await client.service(CustomerService).timeline({ customerId });
+    return entries.filter(({ event }) => event?.name === "Paid").map(({ event }) => event?.properties);
+  };
+  await client.ingest([group("fay", "cocoa"), identify("fox", { lists: ["payers"] })]);
+  for (let round = 0; round < 2; round++) {
+    await finish(() => client.fanOut("Paid", { total: 1 }, { groupId: "cocoa", messageId: "paid-1" }));
+    await finish(() => client.fanOut("Paid", { total: 2 }, { list: "payers", messageId: "paid-2" }));
+  }
+  assert.deepEqual([await payments("fay"), await payments("fox")], [[{ total: 1 }], [{ total: 2 }]]);
+  // @ts-expect-error The message id is required.
+  await assert.rejects(client.fanOut("Paid", {}, { groupId: "cocoa" }), /message_id/);
 });
 
 test("a watch fails over from a frozen node", async (t) => {

@@ -1,11 +1,11 @@
-"""Constructors for the two most common types of event."""
+"""Constructors for the most common types of event."""
 
 import json
 from collections.abc import Mapping
 from datetime import date, datetime
 from uuid import uuid4
 
-from baton.v1.event_pb2 import EVENT_TYPE_IDENTIFY, EVENT_TYPE_TRACK, Event
+from baton.v1.event_pb2 import EVENT_TYPE_GROUP, EVENT_TYPE_IDENTIFY, EVENT_TYPE_TRACK, Event
 
 
 def track(
@@ -22,10 +22,10 @@ def track(
         type=EVENT_TYPE_TRACK,
         customer_id=customer_id,
         name=name,
-        properties_json=_json(properties or {}),
+        properties_json=to_json(properties or {}),
         message_id=str(uuid4()) if message_id is None else message_id,
         timestamp=_rfc_3339(timestamp) if timestamp else "",
-        context_json=_json(context) if context else "",
+        context_json=to_json(context) if context else "",
     )
 
 
@@ -41,14 +41,38 @@ def identify(
     return Event(
         type=EVENT_TYPE_IDENTIFY,
         customer_id=customer_id,
-        traits_json=_json(traits),
+        traits_json=to_json(traits),
         message_id=str(uuid4()) if message_id is None else message_id,
         timestamp=_rfc_3339(timestamp) if timestamp else "",
-        context_json=_json(context) if context else "",
+        context_json=to_json(context) if context else "",
     )
 
 
-def _json(fields: Mapping[str, object]) -> str:
+def group(
+    customer_id: str,
+    group_id: str,
+    traits: Mapping[str, object] | None = None,
+    *,
+    message_id: str | None = None,
+    timestamp: datetime | None = None,
+    context: Mapping[str, object] | None = None,
+) -> Event:
+    """Creates an event that makes a customer a member of a group, such as a company, instead of any other group.
+
+    The traits describe the group, and change only this customer's copy. `Client.update_group` changes all copies.
+    """
+    return Event(
+        type=EVENT_TYPE_GROUP,
+        customer_id=customer_id,
+        properties_json=to_json({"group_id": group_id}),
+        traits_json=to_json(traits or {}),
+        message_id=str(uuid4()) if message_id is None else message_id,
+        timestamp=_rfc_3339(timestamp) if timestamp else "",
+        context_json=to_json(context) if context else "",
+    )
+
+
+def to_json(fields: Mapping[str, object]) -> str:
     # Unlike a `Struct`, JSON keeps 64-bit integers exact.
     return json.dumps(dict(fields), allow_nan=False, separators=(",", ":"), default=_rfc_3339)
 
