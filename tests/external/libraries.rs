@@ -1,4 +1,4 @@
-//! The npm and pip packages that tests use. They are installed once, from the lock files in `libraries/`.
+//! The npm, pip and Go packages that tests use. They are installed once, from the lists in `libraries/`.
 
 use std::path::Path;
 
@@ -14,6 +14,11 @@ pub(crate) async fn for_browser(directory: &Path) -> Result<(), Skipped> {
 /// Provides the virtual environment `venv` in `directory`.
 pub(crate) async fn for_python(directory: &Path) -> Result<(), Skipped> {
     link(directory, "venv").await
+}
+
+/// Provides `go_modules` in `directory`, which has gRPC for Go and its generators.
+pub(crate) async fn for_go(directory: &Path) -> Result<(), Skipped> {
+    link(directory, "go_modules").await
 }
 
 async fn link(directory: &Path, name: &str) -> Result<(), Skipped> {

@@ -9,6 +9,7 @@ mod console;
 mod disk_full;
 mod duckdb;
 mod embeddings;
+mod go_and_java;
 mod leader_disk_low;
 mod libraries;
 mod mail_server;
@@ -96,6 +97,8 @@ const CASES: &[Case] = &[
     }),
     ("a_service_in_node_js_sends_events_as_the_page_says", || Box::pin(clients::node_js())),
     ("a_service_in_python_sends_events_as_the_page_says", || Box::pin(clients::python())),
+    ("a_service_in_go_sends_events_as_the_page_says", || Box::pin(go_and_java::go())),
+    ("a_service_in_java_sends_events_as_the_page_says", || Box::pin(go_and_java::java())),
     ("a_program_resizes_a_cluster_through_grpc", || Box::pin(clients::python_resizes_a_cluster())),
     ("browser::the_libraries_of_segment_outlive_a_leader", || Box::pin(segment_libraries::each_event_is_there_once())),
     ("browser::recipients_use_their_pages_on_a_phone", || Box::pin(recipient_pages::each_page_is_used())),
