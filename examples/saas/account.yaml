@@ -12,12 +12,11 @@ entry: {event: Invoice Paid}
 audience: customer.traits.role == "admin"
 steps:
   - id: send
-    message: {channel: email, template: receipt}
----
-kind: Template
-id: receipt
-subject: Your receipt for invoice {{ context.invoice }}
-text: 'We received {{ context.total | local_money: context.currency }} on {{ event.timestamp | local_date }}.'
+    message:
+      channel: email
+      template:
+        subject: Your receipt for invoice {{ context.invoice }}
+        text: 'We received {{ context.total | local_money: context.currency }} on {{ event.timestamp | local_date }}.'
 ---
 kind: Journey
 id: trial-ends
@@ -30,9 +29,8 @@ entry:
     audience: customer.traits.role == "admin" && customer.traits.group.plan == "trial"
 steps:
   - id: send
-    message: {channel: email, template: trial-ends}
----
-kind: Template
-id: trial-ends
-subject: 'Your trial ends on {{ customer.group.trial_ends | local_date: "%A" }}'
-text: Choose a plan to keep your team's work.
+    message:
+      channel: email
+      template:
+        subject: 'Your trial ends on {{ customer.group.trial_ends | local_date: "%A" }}'
+        text: Choose a plan to keep your team's work.
