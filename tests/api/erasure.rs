@@ -180,9 +180,13 @@ impl CustomerFixture {
 
     /// Sends an event for the customer, which must be rejected as `erased`.
     pub(crate) async fn assert_rejects(&self, customer: &str) {
-        let answers = self.node.connection().client().ingest(vec![did(customer, "Synced")]).await;
+        self.assert_rejects_event(did(customer, "Synced")).await;
+    }
+
+    async fn assert_rejects_event(&self, event: pb::Event) {
+        let answers = self.node.connection().client().ingest(vec![event.clone()]).await;
         let is_rejected = matches!(&answers[..], [Answer::Rejected(rejected)] if rejected.reason == "erased");
-        assert!(is_rejected, "{customer}: {answers:?}");
+        assert!(is_rejected, "{event:?}: {answers:?}");
     }
 
     /// Creates a customer who has the address, and returns the outcome of their first message.

@@ -120,6 +120,19 @@ async fn a_file_supplies_a_complaint_that_came_after_the_erasure_and_the_backup(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_supplies_an_unsubscribe_that_came_after_the_erasure_and_the_backup() {
+    let (old, monday) = with_mondays_backup(&["hal"]).await;
+    old.erase("hal").await;
+    old.assert_rejects_event(subscription("hal", "offers", "unsubscribed")).await;
+    let file = old.file("erasures.jsonl");
+    old.run(&format!("erasure export {file}")).await;
+
+    let new = CustomerFixture::empty(2, FRIDAY).await;
+    restore(&new, &format!("{monday} --erasures {file}")).await;
+    assert_eq!(new.first_outcome("other", "hal@example.org", "Asked").await, "failed unsubscribed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_file_supplies_the_links_of_ids_and_addresses_and_needs_their_format() {
     const FORMAT_10: &str = "cluster.format_max = 10";
     let oldest = CustomerFixture::configured(2, MONDAY, FORMAT_10).await;

@@ -94,13 +94,15 @@ impl ListHasher {
             address_links.extend((!links.is_empty()).then_some((key, links)));
         }
         let mut linked = Vec::new();
-        for &AddressLink { key, until, .. } in &id_links {
+        // An opt-out that arrives after the erasure is listed at the last addresses, without a link.
+        let last = tombstone.addresses.iter().filter(|it| it.is_current).map(|it| (it.key, Timestamp::MAX));
+        for (key, until) in id_links.iter().map(|link| (link.key, link.until)).chain(last) {
             let record = rows::record(records, ListKey(key))?.unwrap_or_default().as_of(until);
             let opt_out = |SuppressionEntry { cause, scope, at, .. }| RetainedOptOut { cause, scope, at };
             let opt_outs = record.personal_entries().cloned().map(opt_out).collect();
             let national = tombstone.addresses.iter().find(|it| it.key == key).and_then(|it| it.national);
             let address = HashedAddress { key, national, is_current: false, opt_outs };
-            linked.extend((!linked.contains(&address)).then_some(address));
+            linked.extend((!address.opt_outs.is_empty() && !linked.contains(&address)).then_some(address));
         }
         Ok(ExportedTombstone { tombstone, id_links, address_links, linked })
     }
