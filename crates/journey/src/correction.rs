@@ -1,13 +1,13 @@
 //! Whether the message step of an earlier version can use a corrected template. An enrolment that is pinned to its
 //! version keeps only its steps.
 
-use baton_model::text_id::{ChannelId, TemplateId};
+use baton_model::text_id::{ChannelId, JourneyId, TemplateId};
 
 use crate::definitions::Definitions;
 use crate::document::DocumentKind;
 use crate::journey::Journey;
 use crate::step::message::MessageStep;
-use crate::template::{Template, TemplateVariable};
+use crate::template::{Template, TemplateContent, TemplateVariable};
 
 impl Definitions {
     /// Whether a template, or one that it renders, differs from its form in `earlier`.
@@ -26,6 +26,22 @@ impl Definitions {
             checked += 1;
         }
         false
+    }
+
+    /// Whether texts have moved between the templates of a journey since `earlier`, to or from the template `id`. That
+    /// happens when steps that contain their templates are renumbered, and it is no correction.
+    pub fn has_moved_text(&self, earlier: &Self, journey: &JourneyId, id: &TemplateId) -> bool {
+        let has_left = |from: &Self, to: &Self| {
+            let text = from.content(id);
+            let has_gained = |other| to.content(other) == text && from.content(other) != text;
+            let mut messages = to.journeys.get(journey).into_iter().flat_map(|journey| journey.messages());
+            to.content(id) != text && messages.any(|(_, message)| has_gained(&message.template))
+        };
+        has_left(earlier, self) || has_left(self, earlier)
+    }
+
+    fn content(&self, id: &TemplateId) -> Option<&TemplateContent> {
+        self.templates.get(id).map(|template| &*template.content)
     }
 
     /// Returns why a step of `journey`, which was published with the template `old`, cannot use this version's form of

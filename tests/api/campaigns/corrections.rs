@@ -54,3 +54,24 @@ async fn a_publish_names_the_customers_whose_step_cannot_use_the_correction() {
     assert!(message(&warnings, "affects_others").contains("does not supply the variable `unit`"), "{warnings:?}");
     assert_eq!(shop.sent_by("03T12:00").await, ["ada Old"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn renumbering_steps_that_contain_their_templates_is_no_correction() {
+    let shop = CampaignFixture::start().await;
+    let course = |texts: &[&str]| {
+        let lesson = |(number, text)| {
+            format!(
+                "{{id: e{number}, message: {{channel: email, template: {{subject: S, text: {text}}}}}}}, \
+                 {{id: wait-{number}, delay: {{for: 1d}}}}"
+            )
+        };
+        let steps = texts.iter().enumerate().map(lesson).collect::<Vec<_>>().join(", ");
+        format!("{{kind: Journey, id: course, category: service, entry: {{event: Go}}, steps: [{steps}]}}")
+    };
+    shop.apply(&course(&["Welcome", "Discount"])).await;
+    shop.join("ada", json!({})).await;
+    shop.caller.run("event send ada Go").await;
+    assert_eq!(shop.sent_by("02T11:00").await, ["ada Welcome"]);
+    shop.apply(&course(&["Intro", "Welcome", "Bargain"])).await;
+    assert_eq!(shop.sent_by("03T12:00").await, ["ada Discount", "ada Welcome"]);
+}

@@ -142,7 +142,9 @@ impl PublishDiff<'_> {
         let next = &*self.next.definitions;
         let warning = |(step, message): (&StepId, &MessageStep)| {
             let id = &message.template;
-            let is_corrected = next.templates.contains_key(id) && next.has_corrected(self.before, id);
+            let is_corrected = next.templates.contains_key(id)
+                && next.has_corrected(self.before, id)
+                && !next.has_moved_text(self.before, &old.id, id);
             let template = self.before.templates.get(id).filter(|_| is_corrected)?;
             let mut kept = message.channels.iter().filter(|it| new.replacement_message_step(old, step, it).is_none());
             let why = kept.find_map(|channel| next.correction_obstacle(old, message, template, channel))?;

@@ -63,6 +63,7 @@ fn with_newest_template(turn: &Turn<'_>, kind: &SendAttributes) -> Option<(SendA
     let own = library.version(kind.version)?;
     let step = library.message_step(kind.version, &kind.journey, &kind.step)?;
     let (journey, template) = own.journeys.get(&kind.journey).zip(own.templates.get(&kind.template))?;
-    let fits = current.correction_obstacle(journey, step, template, &kind.channel).is_none();
+    let fits = !current.has_moved_text(own, &kind.journey, &kind.template)
+        && current.correction_obstacle(journey, step, template, &kind.channel).is_none();
     fits.then(|| (SendAttributes { corrected_in: Some(current.version), ..kind.clone() }, false))
 }
