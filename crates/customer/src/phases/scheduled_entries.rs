@@ -16,7 +16,6 @@ use baton_journey::due_date::DueDate;
 use baton_journey::journey::{EntryTrigger, Journey};
 use baton_journey::schedule::ScheduleKind;
 use baton_journey::timetable::{LATE_MAX, TimetableEntry};
-use baton_model::format::DataFormat;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::time::saturating_add;
 use jiff::Timestamp;
@@ -339,14 +338,7 @@ fn next_occurrence(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, aft
         }
         ScheduleKind::CustomerDate(date) => {
             let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
-            let mut value = turn.binding_value(&date.date, view)?;
-            // With `local_time`, only the day of the date counts, and an email prints the day that JavaScript wrote.
-            if date.time.is_some()
-                && turn.supports(DataFormat::MIDNIGHT_DAYS)
-                && let Some(day) = value.as_str().and_then(baton_model::time::javascript_day)
-            {
-                value = day.into();
-            }
+            let value = turn.date_value(date, view)?;
             date.next_unfired(&value, served, after, &zone)
         }
     }

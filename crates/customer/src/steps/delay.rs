@@ -108,8 +108,7 @@ fn deadline(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &DelayStep, f
             Some(between(earliest, latest, step_visit.id, &step_visit.step.id, step_visit.position.visit))
         }
         DelayDeadline::At(date) => {
-            let value =
-                turn.binding_value(&date.date, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))?;
+            let value = turn.date_value(date, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))?;
             date.instant(&value, from, &zone)
         }
     }

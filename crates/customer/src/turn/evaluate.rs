@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::binding::ValueBinding;
+use baton_journey::due_date::DueDate;
 use baton_journey::journey::Journey;
 use baton_model::decision::CheckRecord;
 use baton_model::explain::RuleExplanation;
+use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, HistorySource as _, StoredEvent};
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
@@ -142,6 +144,15 @@ impl Turn<'_> {
                 self.value(expression, view).filter(|value| !value.is_deeper_than(Value::NESTING_MAX))
             }
         }
+    }
+
+    /// Returns the value of the date that a schedule or a delay waits for. With `local_time`, only its day counts, and
+    /// that is the day that JavaScript wrote, as in an email.
+    pub fn date_value(&mut self, date: &DueDate, view: EvaluationView<'_>) -> Option<Value> {
+        let value = self.binding_value(&date.date, view)?;
+        let is_day = date.time.is_some() && self.supports(DataFormat::MIDNIGHT_DAYS);
+        let day = value.as_str().filter(|_| is_day).and_then(baton_model::time::javascript_day).map(Value::from);
+        Some(day.unwrap_or(value))
     }
 
     /// Returns the bit set of a score's signals that were true at an earlier instant. It reads the events, because the
