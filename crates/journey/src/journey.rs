@@ -180,7 +180,8 @@ impl Journey {
     }
 
     /// Whether a late event enrols a customer, so that the journey's `list` steps run. Such an enrolment ends at the
-    /// first step that does not [run late](StepKind::runs_late).
+    /// first step that does not [run late](StepKind::runs_late). No `list` step may come after that one, or an addition
+    /// would run without its removal.
     pub fn follows_late_events(&self, format: DataFormat) -> bool {
         // If a late event can restart an enrolment that waits, the new one must go on.
         if format < DataFormat::EXACT_LISTS
@@ -190,7 +191,9 @@ impl Journey {
         }
         let edges = self.steps.iter().map(|step| if step.kind.runs_late() { successors(step) } else { Vec::new() });
         let reached = reachable_steps(&edges.collect::<Vec<_>>(), 0, &[]);
-        reached.into_iter().any(|index| matches!(self.steps[index].kind, StepKind::List(_)))
+        let is_list = |index: &usize| matches!(self.steps[*index].kind, StepKind::List(_));
+        let late_lists = reached.into_iter().filter(is_list).count();
+        late_lists > 0 && late_lists == (0..self.steps.len()).filter(is_list).count()
     }
 
     /// Whether it has a `digest` step.
