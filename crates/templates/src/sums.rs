@@ -70,7 +70,7 @@ impl Lists<'_> {
 /// items that are shown.
 fn running_total(name: &str, value: &FilteredExpression) -> Option<usize> {
     let is_total = |value: &LiquidExpression| matches!(value, LiquidExpression::Path(path) if path.names() == [name]);
-    let mut additions = value.calls.iter().filter(|call| call.filter.name == "plus");
+    let mut additions = value.calls.iter().filter(|call| ["plus", "minus"].contains(&call.filter.name));
     let addition = additions.find(|call| match call.arguments.first() {
         Some(amount) if is_total(amount) => value.value.literal().is_none(),
         Some(amount) => is_total(&value.value) && amount.literal().is_none(),
@@ -93,6 +93,7 @@ mod tests {
             ("{% assign paid = ITEMS | where: 'paid' %}{{ paid | sum: 'total' }}", 1),
             (&each("{% assign total = total | plus: item.total %}"), 1),
             (&each("{% assign total = item.price | times: item.count | plus: total %}"), 1),
+            (&each("{% assign left = left | minus: item.total %}"), 1),
             (&each("{% assign row = row | plus: 1 %}{{ item.lines | sum: 'price' }}"), 0),
             (&each("{% assign gross = item.net | plus: item.tax %}"), 0),
             ("{{ ITEMS[0].lines | sum: 'price' }} {{ context.lines | sum: 'price' }}", 0),
