@@ -59,7 +59,7 @@ pub(crate) struct DevArgs {
     /// Node configuration whose `delivery` section is used, so that its providers send real messages
     ///
     /// Channels for which it has no provider are still written to the file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "nodes")]
     providers: Option<PathBuf>,
     /// Mail server for the channel `email`, without TLS or a login, such as a local Mailpit at 127.0.0.1:1025
     #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
@@ -151,12 +151,6 @@ impl DevArgs {
             telemetry: TelemetryConfig { filter: DEFAULT_LOG_FILTER.to_owned(), ..TelemetryConfig::default() },
             ..Config::default()
         };
-        if let Some(path) = &self.providers {
-            let loaded = LoadedConfig::load(Some(path), &[]).map_err(|error| super::config::refused(&error))?;
-            let defaults = std::mem::replace(&mut own.delivery, loaded.config.delivery);
-            own.delivery.providers = defaults.providers.into_iter().chain(own.delivery.providers).collect();
-            own.delivery.channels = defaults.channels.into_iter().chain(own.delivery.channels).collect();
-        }
         if let Some(server) = self.smtp {
             let kind = ProviderKind::Smtp {
                 host: server.ip().to_string(),
@@ -184,6 +178,13 @@ impl DevArgs {
         let is_own = |key: &str| FIXED_KEYS.iter().any(|own| key == *own || key.starts_with(&format!("{own}.")));
         let loaded = LoadedConfig::with_defaults(&own, |key| !is_own(key), &flags);
         let mut config = loaded.map_err(|error| super::config::refused(&error))?.config;
+        // The defaults above are serialised, which would hide the secrets of real providers.
+        if let Some(path) = &self.providers {
+            let loaded = LoadedConfig::load(Some(path), &[]).map_err(|error| super::config::refused(&error))?;
+            let defaults = std::mem::replace(&mut config.delivery, loaded.config.delivery);
+            config.delivery.providers = defaults.providers.into_iter().chain(config.delivery.providers).collect();
+            config.delivery.channels = defaults.channels.into_iter().chain(config.delivery.channels).collect();
+        }
         let public = &mut config.public;
         public.listen = free_port(config.node.grpc == own.node.grpc);
         public.url = public.url.take().or_else(|| public.listen.map(|address| format!("http://{address}")));
