@@ -191,6 +191,9 @@ fn limits(name: &str, config: &ProviderSection) -> Result<Limits, ProviderSetupE
     if config.only_to.is_some() && matches!(config.kind, ProviderKind::Call { .. }) {
         return Err(key_error(name, "only_to", "does not apply to calls: limit them with `hosts`".to_owned()));
     }
+    if config.only_to.iter().flatten().any(|entry| entry.contains('*')) {
+        return Err(key_error(name, "only_to", "has a wildcard: list each domain, such as `shop.example`".to_owned()));
+    }
     let breaker = BreakerConfig { failures_max: FAILURES_MAX, open_for: OPEN_FOR };
     Ok(Limits {
         gate: GateConfig { breaker, in_flight_max: config.in_flight_max, rate },

@@ -30,6 +30,8 @@ impl AllowedRecipients {
 
     fn contains(&self, mailbox: &str) -> bool {
         let named = mailbox.trim().strip_suffix('>').and_then(|mailbox| mailbox.split_once('<'));
+        // The receiver of a webhook might read another address in the display name.
+        let named = named.filter(|(name, _)| !name.contains('@'));
         let address = comparable(named.map_or(mailbox, |(_, address)| address));
         let domain = address.split_once('@').map(|(_, domain)| domain);
         self.0.iter().any(|entry| *entry == address || Some(entry.as_str()) == domain)
@@ -65,6 +67,7 @@ mod tests {
             ("bob@shop.example <bob@mail.example>", false),
             ("eve@mail.example, bob@shop.example", false),
             ("Eve <eve@mail.example>, Bob <bob@shop.example>", false),
+            ("eve@mail.example, Bob <bob@shop.example>", false),
             ("+491512345679", false),
         ] {
             assert_eq!(allowed.contains(address), expected, "{address}");
