@@ -94,7 +94,9 @@ async fn a_gzip_request_is_accepted_within_the_limit_of_its_uncompressed_size() 
 
     let url = caller.url("/baton.v1.CustomerService/Get");
     let words = [&url, "--data-binary", "@-", "-H", "content-type: application/json", "-H", "content-encoding: gzip"];
-    for (body, status) in [(gzip(br#"{"customer_id": "ada"}"#), 200), (bomb, 413), (disguised, 400)] {
+    for (body, status) in
+        [(gzip(br#"{"customer_id": "ada"}"#), 200), (bomb, 413), (disguised, 400), (b"{} plain".to_vec(), 400)]
+    {
         assert_eq!(curl(&words, &body).await.status, status);
     }
 }

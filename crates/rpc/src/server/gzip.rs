@@ -18,9 +18,19 @@ use super::budget::{CallMemory, PREFIX_BYTES};
 /// The header that names the compression of a call's messages.
 pub(super) const GRPC_ENCODING: &str = "grpc-encoding";
 
+/// The first bytes of a gzip stream.
+const MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+/// Deflate compresses by at most this factor.
+const RATIO_MAX: usize = 1_032;
+
 /// Returns the uncompressed size that a gzip stream declares (RFC 1952, section 2.3.1).
 pub(super) fn declared_size(compressed: &[u8]) -> Result<usize, Status> {
-    let size = u32::from_le_bytes(*compressed.last_chunk().ok_or_else(|| invalid("it is too short"))?);
+    let size = compressed.strip_prefix(&MAGIC).and_then(<[u8]>::last_chunk);
+    let size = u32::from_le_bytes(*size.ok_or_else(|| invalid("it has no gzip header"))?);
+    if size as usize > compressed.len().saturating_mul(RATIO_MAX) {
+        return Err(invalid("it is incomplete"));
+    }
     within_limit(size)
 }
 

@@ -126,7 +126,7 @@ async fn to_grpc_request(
     }
     let is_compressed = match header(CONTENT_ENCODING) {
         None | Some("identity") => false,
-        Some("gzip") => true,
+        Some(encoding) if encoding.eq_ignore_ascii_case("gzip") => true,
         Some(_) => return Err(refuse(JsonRequestError::Compressed)),
     };
     let length = header(CONTENT_LENGTH).and_then(|length| length.parse::<usize>().ok());
