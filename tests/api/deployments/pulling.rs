@@ -80,8 +80,9 @@ async fn an_edit_that_was_copied_by_hand_is_accepted_and_recorded_by_a_pull() {
     let (cluster, checkout) = deployed().await;
     cluster.edit_in_console(CORRECTED).await;
     checkout.write("journeys/offer.yaml", &OFFER.replace("50%", "15%"));
-    has(&checkout.run("baton apply journeys").await, "run `baton pull` before you change that document");
-    checkout.run("baton pull journeys\nsed -i s/15%/20%/ journeys/offer.yaml\nbaton apply journeys").await;
+    has(&checkout.run("baton apply journeys").await, "pull it with `--discard` before you change it");
+    checkout.run("baton pull journeys --discard Template/offer").await;
+    checkout.run("sed -i s/15%/20%/ journeys/offer.yaml\nbaton apply journeys").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -102,4 +103,28 @@ async fn only_an_empty_directory_gets_the_documents_of_other_sources() {
     apply(&cluster.node, &many).await;
     has(&other.run("mkdir all\nbaton pull all").await, "502 documents pulled");
     has(&other.run("sed -i s/Hello/Bye/ all/template-t99.yaml\nbaton apply all").await, " published");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_checkout_that_is_behind_cannot_pull_a_rollback_to_its_own_text() {
+    let (cluster, checkout) = deployed().await;
+    let behind = checkout.clone_at("HEAD").await;
+    checkout.run("sed -i s/50%/70%/ journeys/offer.yaml\nbaton apply journeys").await;
+    cluster.edit_in_console(OFFER).await;
+    has(&behind.refused("baton pull journeys").await, "if your checkout is behind");
+    assert_eq!(behind.run("git status --short").await, "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pulled_digits_stay_a_string_and_a_json_file_stays_json() {
+    let (cluster, checkout) = deployed().await;
+    cluster.edit_in_console(&OFFER.replace("50% off # per order", "'007'")).await;
+    checkout.run("baton pull journeys\nbaton apply journeys").await;
+
+    let json = r#"{"kind": "Template", "id": "plain", "text": "Plain"}"#;
+    checkout.write("other/plain.json", json);
+    checkout.run("baton apply other").await;
+    cluster.edit_in_console(NEWS).await;
+    checkout.run("baton pull other/plain.json").await;
+    assert_eq!([checkout.read("other/plain.json"), checkout.read("other/topic-news.yaml")], [json, NEWS]);
 }

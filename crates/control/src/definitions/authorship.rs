@@ -265,7 +265,7 @@ fn unrecorded_warnings(source: &DocumentSource, revisions: &[&PublishedDocument]
     let (edited, foreign): (Vec<&PublishedDocument>, Vec<_>) = revisions.iter().partition(|row| source.owns(row));
     let edited = edited.first().map(|first| {
         format!(
-            "`baton.lock` lacks the last edit of {}, such as {}/{}: run `baton pull` before you change that document",
+            "`baton.lock` lacks the last edit of {}, such as {}/{}: pull it with `--discard` before you change it",
             counted(edited.len(), "document"),
             first.kind,
             first.id

@@ -82,10 +82,13 @@ impl<'p> FileChanges<'p> {
         Ok(())
     }
 
-    /// A new document gets a file in the first directory, or else joins the first file.
+    /// A new document gets a file in the first directory, or else joins the first file that is not JSON.
     fn path_for(&self, name: &str) -> PathBuf {
-        let directory = self.paths.iter().find(|path| path.is_dir());
-        directory.map(|directory| directory.join(new_file(name))).or(self.paths.first().cloned()).unwrap_or_default()
+        let is_json = |path: &&PathBuf| path.extension().is_some_and(|it| it.eq_ignore_ascii_case("json"));
+        let in_directory = self.paths.iter().find(|path| path.is_dir()).map(|directory| directory.join(new_file(name)));
+        let file = || self.paths.iter().find(|path| !is_json(path)).cloned();
+        let beside = || Some(self.paths.first()?.with_file_name(new_file(name)));
+        in_directory.or_else(file).or_else(beside).unwrap_or_default()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::text::digits::is_numeric_identifier;
 use crate::text::path::DocumentPath;
 
 /// A map that is longer than this is written on several lines.
@@ -77,6 +78,7 @@ impl YamlStyle {
         self != Self::Json
             && text.starts_with(char::is_alphanumeric)
             && text.chars().all(is_printable)
+            && !is_numeric_identifier(text)
             && super::get(&trial, &DocumentPath::root()) == Some(json!([text]))
     }
 }

@@ -1,7 +1,8 @@
 //! A three-way merge of one document, which brings *their* changes into *our* text and keeps all of our comments.
 //!
 //! It compares values, not lines. Maps are merged by field, and lists whose items have ids, such as steps, by id. Any
-//! other value that both sides have changed differently is a conflict.
+//! other value that both sides have changed is a conflict. That includes the same change: our text may only be older
+//! than the base, and version control would then undo their change when it catches up.
 
 use std::collections::BTreeSet;
 
@@ -21,6 +22,9 @@ pub enum MergeError {
     /// Both sides have changed this value.
     #[error("both have changed `{0}`")]
     Conflict(DocumentPath),
+    /// Both sides have the same new value.
+    #[error("the files have that change already: if your checkout is behind, update it first")]
+    SameChange,
     /// Both sides have changes, and our text cannot take theirs.
     #[error("`{}` is written in a way that cannot be changed automatically, such as with an anchor", .0.path)]
     NotEditable(#[from] NotEditableError),
@@ -70,6 +74,7 @@ fn merge_values(
         return Ok(changed.cloned());
     }
     match (ours, base, theirs) {
+        _ if ours == theirs => Err(MergeError::SameChange),
         (Some(Value::Object(ours)), Some(Value::Object(base)), Some(Value::Object(theirs))) => {
             let mut merged = serde_json::Map::new();
             for name in ours.keys().chain(theirs.keys()).collect::<BTreeSet<_>>() {
@@ -101,11 +106,11 @@ fn merge_lists(ours: &[Value], base: &[Value], theirs: &[Value], path: &Document
     Ok(merged.into())
 }
 
-/// Returns the result of a merge, unless both sides have made different changes.
+/// Returns the result of a merge, unless both sides have changed.
 fn changed_side<T: PartialEq>(ours: T, base: T, theirs: T) -> Option<T> {
     match (ours, base, theirs) {
         (ours, base, theirs) if ours == base => Some(theirs),
-        (ours, base, theirs) if theirs == base || theirs == ours => Some(ours),
+        (ours, base, theirs) if theirs == base => Some(ours),
         _ => None,
     }
 }
