@@ -243,7 +243,9 @@ async fn the_generated_workflow_deploys_to_a_secured_cluster() {
     let deploy = workflow["jobs"]["deploy"]["steps"].as_array().unwrap().last().unwrap()["run"].as_str().unwrap();
     let authority = admin.run("cluster ca").await;
     let key = key.unwrap();
-    let script = format!("export BATON_KEY={key} CA_PEM='{authority}' RUNNER_TEMP=. GITHUB_ACTOR=octo\n{deploy}");
+    let documents = &workflow["env"]["DOCUMENTS"];
+    let variables = format!("DOCUMENTS={documents} BATON_KEY={key} CA_PEM='{authority}' GITHUB_ACTOR=octo");
+    let script = format!("export {variables} RUNNER_TEMP=.\n{deploy}");
     checkout.run(&script).await;
     has(&admin.run("list journeys").await, "octo (key deploy)");
     checkout.run("rm journeys/welcome.yaml").await;

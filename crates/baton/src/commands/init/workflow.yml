@@ -6,6 +6,9 @@
 # `baton cluster ca`.
 name: Journeys
 on: [push, pull_request]
+env:
+  # The documents of production. Add its values if you have any, as in `journeys values/production.yaml`.
+  DOCUMENTS: journeys
 permissions:
   contents: read
 jobs:
@@ -19,8 +22,8 @@ jobs:
         run: |
           curl --fail --silent --show-error --location "$URL" | tar -xz --strip-components 1 -C "$RUNNER_TEMP"
           echo "$RUNNER_TEMP/bin" >> "$GITHUB_PATH"
-      - run: baton validate --offline journeys
-      - run: baton test --junit junit.xml
+      - run: baton validate --offline $DOCUMENTS
+      - run: baton test $DOCUMENTS --junit junit.xml
   deploy:
     needs: test
     if: github.event_name == 'push' && github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
@@ -38,8 +41,8 @@ jobs:
         run: |
           curl --fail --silent --show-error --location "$URL" | tar -xz --strip-components 1 -C "$RUNNER_TEMP"
           echo "$RUNNER_TEMP/bin" >> "$GITHUB_PATH"
-      - run: baton test
-      # This fails if it would overwrite an edit from the console. Then run `baton pull journeys`, and commit.
+      - run: baton test $DOCUMENTS
+      # This fails if it would overwrite an edit from the console. Then run `baton pull` on them, and commit.
       - name: Deploy
         env:
           BATON_ENDPOINT: ${{ vars.BATON_ENDPOINT }}
@@ -51,4 +54,4 @@ jobs:
             export BATON_CA="$RUNNER_TEMP/ca.pem"
             echo "$CA_PEM" > "$BATON_CA"
           fi
-          baton apply journeys --prune --by "$GITHUB_ACTOR"
+          baton apply $DOCUMENTS --prune --by "$GITHUB_ACTOR"
