@@ -20,7 +20,19 @@ exit:
   - {event: Booking Cancelled, match: key, reason: cancelled}
 steps:
   - id: confirm
-    message: {channel: email, template: confirmation}
+    message:
+      channel: email
+      template:
+        subject: Your appointment
+        text: >-
+          We expect you on {{ context.start | local_date: "%A %-d %B at %X" }}.
+          The price is {{ context.price | local_money: "EUR" }}.
+        languages:
+          de:
+            subject: Ihr Termin
+            text: >-
+              Wir erwarten Sie am {{ context.start | local_date: "%A, %-d. %B, um %X" }} Uhr.
+              Der Preis beträgt {{ context.price | local_money: "EUR" }}.
 ---
 kind: Journey
 id: reminder
@@ -38,26 +50,12 @@ steps:
     delay:
       until: {at: context.start, offset: -2h}
   - id: remind
-    message: {channel: email, template: reminder}
----
-kind: Template
-id: confirmation
-subject: Your appointment
-text: >-
-  We expect you on {{ context.start | local_date: "%A %-d %B at %X" }}.
-  The price is {{ context.price | local_money: "EUR" }}.
-languages:
-  de:
-    subject: Ihr Termin
-    text: >-
-      Wir erwarten Sie am {{ context.start | local_date: "%A, %-d. %B, um %X" }} Uhr.
-      Der Preis beträgt {{ context.price | local_money: "EUR" }}.
----
-kind: Template
-id: reminder
-subject: 'Reminder: your appointment at {{ context.start | local_date: "%X" }}'
-text: We look forward to seeing you.
-languages:
-  de:
-    subject: 'Erinnerung: Ihr Termin um {{ context.start | local_date: "%X" }} Uhr'
-    text: Wir freuen uns auf Sie.
+    message:
+      channel: email
+      template:
+        subject: 'Reminder: your appointment at {{ context.start | local_date: "%X" }}'
+        text: We look forward to seeing you.
+        languages:
+          de:
+            subject: 'Erinnerung: Ihr Termin um {{ context.start | local_date: "%X" }} Uhr'
+            text: Wir freuen uns auf Sie.

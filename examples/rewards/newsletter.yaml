@@ -4,7 +4,6 @@ kind: Journey
 id: newsletter
 category: marketing
 topic: offers
-purpose: marketing
 priority: 80
 entry:
   schedule: {cron: "0 9 * * fri"}
@@ -33,7 +32,6 @@ kind: Journey
 id: brewing-tip
 category: marketing
 topic: offers
-purpose: marketing
 priority: 20
 entry: {event: Timer Used}
 reentry: {policy: after_exit, min_interval: 7d}

@@ -12,7 +12,6 @@ kind: Journey
 id: thanks
 category: marketing
 topic: offers
-purpose: marketing
 entry: {segment: {enters: regulars}}
 steps:
   - {id: code, message: {channel: email, template: thanks}}

@@ -10,6 +10,7 @@ type: push
 kind: Topic
 id: offers
 default: subscribed
+purpose: marketing
 ---
 kind: Purpose
 id: marketing

@@ -9,11 +9,11 @@ steps:
   - id: collect
     digest: {window: {fixed: 15m}}
   - id: tell
-    message: {channels: [inbox, email], strategy: all, template: comments}
----
-kind: Template
-id: comments
-subject: 'New comments: {{ context.digest.count | local_number }}'
-text: |
-  {% for comment in context.digest.items %}{{ comment.text }}
-  {% endfor %}
+    message:
+      channels: [inbox, email]
+      strategy: all
+      template:
+        subject: 'New comments: {{ context.digest.count | local_number }}'
+        text: |
+          {% for comment in context.digest.items %}{{ comment.text }}
+          {% endfor %}

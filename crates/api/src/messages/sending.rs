@@ -142,10 +142,7 @@ fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>,
             one.id, other.id
         ))),
         (None, _) => Err(invalid(format!(
-            "no journey allows sending `{template}` directly: publish one such as {{kind: Journey, id: send-{template}, \
-             category: transactional, entry: {{api: true, key: {}}}, steps: [{{id: send, message: {{channel: \
-             email, template: {template}}}}}]}}",
-            Journey::DIRECT_KEY
+            "no journey allows sending `{template}` directly: add `send: {{channel: email}}` to the template"
         ))),
     }
 }

@@ -9,6 +9,7 @@ kind: Topic
 id: getting_started
 name: Getting started
 default: subscribed
+purpose: marketing
 ---
 # Marketing messages are sent only after a `Consent Changed` event has granted this purpose.
 kind: Purpose

@@ -4,21 +4,18 @@ kind: Journey
 id: welcome
 category: marketing
 topic: getting_started
-purpose: marketing
 entry: {event: Signed Up}
 reentry: {policy: never}
 exit:
   - {event: Order Completed, reason: ordered}
 steps:
   - {id: wait, delay: {for: 2d}}
-  - {id: tips, message: {channel: email, template: tips}}
----
-kind: Template
-id: tips
-subject: Three tips for your first week
-text: |
-  Hello {{ customer.first_name | default: "there" }},
+  - id: tips
+    message:
+      channel: email
+      template:
+        subject: Three tips for your first week
+        text: |
+          Hello {{ customer.first_name | default: "there" }},
 
-  here are three ways to get more out of your account.
-
-  Unsubscribe: {{ unsubscribe_url }}
+          here are three ways to get more out of your account.
