@@ -25,6 +25,9 @@ use crate::text::SourceText;
 use crate::text::node::{YamlNode, YamlValue};
 use crate::text::path::DocumentPath;
 
+/// What precedes the name of a value, inside its braces.
+const PLACEHOLDER_PREFIX: &str = "values.";
+
 /// The fields whose strings are names of events.
 const EVENT_FIELDS: [&str; 5] = ["event", "events", "since", "not", "history"];
 
@@ -46,7 +49,10 @@ pub(super) fn apply<'d>(
     }
     let mut applied = Cow::Borrowed(documents);
     for (index, document) in documents.iter().enumerate() {
-        if matches!(document.kind, DocumentKind::Values | DocumentKind::EventAliases | DocumentKind::Fit) {
+        let is_unaffected = set.aliases.0.is_empty() && !document.source.text.contains(PLACEHOLDER_PREFIX);
+        if is_unaffected
+            || matches!(document.kind, DocumentKind::Values | DocumentKind::EventAliases | DocumentKind::Fit)
+        {
             continue;
         }
         let mut substitution = Substitution {
@@ -214,7 +220,7 @@ impl Substitution<'_> {
 /// Returns the place and the name of each `{{ values.NAME }}`.
 fn placeholders(text: &str) -> impl Iterator<Item = (Range<usize>, &str)> {
     text.match_indices("{{").filter_map(|(start, opening)| {
-        let rest = text[start + opening.len()..].trim_start().strip_prefix("values.")?;
+        let rest = text[start + opening.len()..].trim_start().strip_prefix(PLACEHOLDER_PREFIX)?;
         let (name, rest) = rest.split_at(rest.find(|sign: char| !sign.is_alphanumeric() && sign != '_')?);
         let rest = rest.trim_start().strip_prefix("}}")?;
         Some((start..text.len() - rest.len(), name))
