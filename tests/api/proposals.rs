@@ -113,7 +113,9 @@ async fn an_outdated_or_invalid_proposal_is_refused() {
     let backups = tempfile::tempdir().unwrap();
     caller.run(&format!("backup {}", backups.path().display())).await;
     let mut config = LocalClusterConfig::new(baton(), 1);
-    config.every_node.settings = "cluster.fallback_time_zone = 'Asia/Kolkata'".parse().unwrap();
+    // With the real clock, the daily review would add a note about a trigger that has been silent for years.
+    let settings = "clock.test_start = '2024-01-01T18:10:00Z'\ncluster.fallback_time_zone = 'Asia/Kolkata'";
+    config.every_node.settings = settings.parse().unwrap();
     let restored = LocalCluster::start(config).await.unwrap();
     let successor = TestCaller::new(restored.node(1).endpoint());
     successor.restore(backups.path().to_str().unwrap()).await;

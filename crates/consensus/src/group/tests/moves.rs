@@ -77,7 +77,14 @@ async fn an_interrupted_change_ends_with_only_the_new_voters() {
     };
     tokio::time::timeout(WAIT, is_joint).await.unwrap();
     leader.finish_joint_consensus().await.unwrap();
-    assert_eq!((leader.members().joint, leader.members().voters), (false, voters));
+    // Raft publishes its metrics after it has replied.
+    let has_ended = async {
+        while leader.members().joint {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(WAIT, has_ended).await.unwrap();
+    assert_eq!(leader.members().voters, voters);
 }
 
 #[tokio::test(flavor = "multi_thread")]
