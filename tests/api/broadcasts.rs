@@ -133,7 +133,7 @@ async fn a_spread_broadcast_can_be_cancelled_half_way_and_completed_later() {
     fixture.operator().run("delete journey news --running exit").await;
     assert_eq!(fixture.recipients_by("03T09:00").await, half);
 
-    fixture.run("apply", "at: now").await;
+    fixture.run("apply --edited 3", "at: now").await;
     assert_eq!(fixture.recipients_by("03T09:01").await, (100..160).map(|id| id.to_string()).collect::<Vec<_>>());
 }
 

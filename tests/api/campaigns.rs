@@ -85,8 +85,9 @@ impl CampaignFixture {
 
     /// Returns why a publish of these documents is refused.
     async fn refusal(&self, text: &str) -> String {
-        let request = pb::ApplyRequest { files: files(text), ..Default::default() };
-        self.node.connection().definitions().apply(request).await.unwrap_err().message().to_owned()
+        let request = pb::ValidateRequest { workspace: 0, files: files(text), detailed: false };
+        let response = self.node.connection().definitions().validate(request).await.unwrap().into_inner();
+        response.errors.into_iter().next().expect("the documents are refused").message
     }
 
     /// The output of a command on a file with these documents, with single spaces.

@@ -376,7 +376,8 @@ async fn a_median_is_interpolated_and_new_buckets_get_a_warning() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("size.yaml");
     std::fs::write(&file, measure.replace("event:", "buckets: [15, 30], event:")).unwrap();
-    assert!(shop.caller.run(&format!("apply -f {}", file.display())).await.contains("stay under their old bounds"));
+    let applied = shop.caller.run(&format!("apply -f {} --edited 1", file.display())).await;
+    assert!(applied.contains("stay under their old bounds"), "{applied}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -53,7 +53,7 @@ async fn outline(node: &NodeProcess, journey: &str) -> pb::Journey {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_restart_each_enrolment_finishes_on_its_own_version() {
+async fn after_a_restart_each_enrolment_keeps_its_steps_and_gets_the_newest_text() {
     let mut node = start().await;
     let second = DOCUMENTS.replace("first footer", "second footer");
     let commented = second.replace("id: course", "id: course # a comment");
@@ -68,12 +68,9 @@ async fn after_a_restart_each_enrolment_finishes_on_its_own_version() {
     node.start_again().await;
 
     let sent = sent_by(&node, "2026-01-03T10:00:00Z", 4).await;
-    for (customer, footer) in [("ada", "first"), ("bob", "second"), ("cy", "second"), ("dan", "third")] {
+    for customer in ["ada", "bob", "cy", "dan"] {
         let is_theirs = |line: &&String| line.contains(&format!("\"{customer}\""));
-        assert!(
-            sent.iter().find(is_theirs).unwrap().contains(&format!("Hello, {footer} footer")),
-            "{customer}: {sent:?}"
-        );
+        assert!(sent.iter().find(is_theirs).unwrap().contains("Hello, third footer"), "{customer}: {sent:?}");
     }
     let versions: Vec<_> = outline(&node, "course").await.versions.iter().map(|one| one.version).collect();
     assert_eq!(versions, [4, 1], "comments, templates and channels do not change the journey");

@@ -115,7 +115,7 @@ async fn a_message_keeps_the_time_zone_and_language_that_it_was_sent_in() {
     };
     let files = json!({"detailed": true, "files": [{"name": "note.json", "text": template("date", "money")}]});
     let warnings = shop.call("Definition/Validate", &files).await["warnings"].to_string();
-    assert!(warnings.contains("in UTC") && warnings.contains("`local_money`"), "{warnings}");
+    assert!(warnings.contains("`local_date`") && warnings.contains("`local_money`"), "{warnings}");
 
     shop.operator.apply(&template("local_date", "local_money")).await;
     shop.join("ada").await;
