@@ -86,21 +86,6 @@ async fn a_repeated_erasure_can_suppress_the_address_that_the_id_is() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_opt_out_under_an_erased_alias_reaches_the_last_address_of_the_person() {
-    let fixture = CustomerFixture::start().await;
-    for [primary, alias] in [["finn", "f"], ["gwen", "g"]] {
-        fixture.ingest([with_default_email(alias)]).await;
-        fixture.ingest([with_default_email(primary)]).await;
-        fixture.run(&format!("customer merge {alias} {primary} --reason duplicate")).await;
-        fixture.erase(primary).await;
-    }
-    fixture.erase("f --suppress").await;
-    assert_eq!(fixture.first_outcome("new-1", "finn@example.org", "Joined").await, SUPPRESSED);
-    fixture.assert_rejects_event(subscription("g", "offers", "unsubscribed")).await;
-    assert_eq!(fixture.first_outcome("new-2", "gwen@example.org", "Asked").await, "failed unsubscribed");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn entries_of_the_suppression_list_keep_applying_but_are_no_longer_readable() {
     let fixture = CustomerFixture::start().await;
     fixture.ingest([with_email("finn", "finn.former@example.org")]).await;

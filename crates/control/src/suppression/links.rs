@@ -86,23 +86,27 @@ impl<'r> LinkReader<'r> {
 
 impl ListHasher {
     /// Adds to a tombstone what [`SuppressionList::restore_links`] needs.
-    pub fn with_links(records: &dyn Records, tombstone: Tombstone) -> Result<ExportedTombstone, ReadRowError> {
+    pub fn with_links(records: &dyn Records, mut tombstone: Tombstone) -> Result<ExportedTombstone, ReadRowError> {
         let id_links = rows::own_record(records, ListKey(tombstone.id.hash))?.map_or_default(|record| record.links);
         let mut address_links = BTreeMap::new();
-        for &HashedAddress { key, .. } in &tombstone.addresses {
-            let links = rows::record(records, ListKey(key))?.map_or_default(|record| record.links);
-            address_links.extend((!links.is_empty()).then_some((key, links)));
+        let opt_out = |SuppressionEntry { cause, scope, at, .. }| RetainedOptOut { cause, scope, at };
+        for address in &mut tombstone.addresses {
+            let record = rows::record(records, ListKey(address.key))?.unwrap_or_default();
+            // An opt-out that arrives after the erasure is listed at the last addresses, without a link.
+            if address.is_current && tombstone.allowed.is_none() {
+                let listed = record.personal_entries().cloned().map(opt_out);
+                let later: Vec<_> = listed.filter(|it| !address.opt_outs.contains(it)).collect();
+                address.opt_outs.extend(later);
+            }
+            address_links.extend((!record.links.is_empty()).then_some((address.key, record.links)));
         }
         let mut linked = Vec::new();
-        // An opt-out that arrives after the erasure is listed at the last addresses, without a link.
-        let last = tombstone.addresses.iter().filter(|it| it.is_current).map(|it| (it.key, Timestamp::MAX));
-        for (key, until) in id_links.iter().map(|link| (link.key, link.until)).chain(last) {
+        for &AddressLink { key, until, .. } in &id_links {
             let record = rows::record(records, ListKey(key))?.unwrap_or_default().as_of(until);
-            let opt_out = |SuppressionEntry { cause, scope, at, .. }| RetainedOptOut { cause, scope, at };
             let opt_outs = record.personal_entries().cloned().map(opt_out).collect();
             let national = tombstone.addresses.iter().find(|it| it.key == key).and_then(|it| it.national);
             let address = HashedAddress { key, national, is_current: false, opt_outs };
-            linked.extend((!address.opt_outs.is_empty() && !linked.contains(&address)).then_some(address));
+            linked.extend((!linked.contains(&address)).then_some(address));
         }
         Ok(ExportedTombstone { tombstone, id_links, address_links, linked })
     }
