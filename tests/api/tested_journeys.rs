@@ -89,8 +89,8 @@ async fn mistakes_in_templates_are_found_without_a_node() {
     project.check("baton init\nsed -i s/Hello/Dear/ journeys/welcome.yaml\nbaton test", 7, "Dear Ada").await;
     project.check("sed -i 's/Dear/{{ customer.title }}/' journeys/welcome.yaml\nbaton test", 7, "render_error").await;
     let edit = "sed -i 's/| default/| defualt/' journeys/welcome.yaml";
-    project.check(&format!("{edit}\nbaton validate --offline journeys"), 3, "journeys/welcome.yaml:20:").await;
-    project.check("baton test --junit reports/junit.xml", 3, "journeys/welcome.yaml:20:").await;
+    project.check(&format!("{edit}\nbaton validate --offline journeys"), 3, "journeys/welcome.yaml:19:").await;
+    project.check("baton test --junit reports/junit.xml", 3, "journeys/welcome.yaml:19:").await;
     project.check("cat reports/junit.xml", 0, r#"failures="1""#).await;
 }
 

@@ -154,7 +154,7 @@ impl Story {
     }
 
     async fn commit(&mut self, seen: impl IntoIterator<Item = String>) {
-        let mut known = self.commits.last().map(|commit| commit.known.clone()).unwrap_or_default();
+        let mut known = self.commits.last().map_or_default(|commit| commit.known.clone());
         known.extend(seen);
         self.commits.push(Commit { hash: self.repository.commit().await, known });
     }
