@@ -100,7 +100,10 @@ fn run_all(paths: Vec<PathBuf>) -> Result<Vec<TestOutcome>, CliError> {
             documents: documents.clone(),
             check: |all| check_set(all).map(drop).map_err(lines),
             read: |path| read_file(path).map(|file| file.text).map_err(|failure| anyhow::Error::msg(failure.message)),
-            render,
+            render: |customer, mut permitted, library| {
+                permitted.reveal();
+                permitted.render(library, |permitted| render_template(customer, permitted, library))
+            },
         });
         TestOutcome { failure: play(&scenario).err().map(|failure| failure.to_string()), file: test.name }
     });
@@ -119,15 +122,6 @@ fn lines(faults: Vec<DocumentDiagnostic>) -> Vec<String> {
 }
 
 /// Renders a message as a node would, but with links that lead nowhere.
-fn render(
-    customer: &CustomerId,
-    mut permitted: DeliveryPermit,
-    library: &DefinitionsLibrary,
-) -> Result<ScenarioMessage, String> {
-    permitted.reveal();
-    permitted.render(library, |permitted| render_template(customer, permitted, library))
-}
-
 fn render_template(
     customer: &CustomerId,
     permitted: DeliveryPermit,

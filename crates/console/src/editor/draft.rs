@@ -218,7 +218,8 @@ impl EditorDraft {
         self.documents().find(|file| file.name == name).map(|file| file.text.as_str())
     }
 
-    /// Parses a document, with the id of a template in each step. Returns `None` if it is missing or is not one YAML map.
+    /// Parses a document, with the id of a template in each step. Returns `None` if it is missing or is not one YAML
+    /// map.
     pub(super) fn tree(&self, name: &str) -> Option<Value> {
         short_forms::long_form(self.text(name)?).filter(Value::is_object)
     }

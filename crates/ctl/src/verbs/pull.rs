@@ -190,10 +190,14 @@ fn output(pulled: &[(&str, &str, String)], omitted: &[&String]) -> CommandOutput
     CommandOutput::new(json!({"documents": documents.collect::<Vec<_>>(), "left_out": omitted}), lines.join("\n"))
 }
 
-fn document_name(text: &str) -> Result<String, &'static str> {
+#[derive(Debug, thiserror::Error)]
+#[error("expected a kind and an id, such as `Template/offer`, or the word `conflicts`")]
+struct InvalidDocumentName;
+
+fn document_name(text: &str) -> Result<String, InvalidDocumentName> {
     match text.split_once('/') {
         Some((typed, id)) => Ok(format!("{}/{id}", kind(typed).unwrap_or_default())),
         None if text == CONFLICTS => Ok(text.to_owned()),
-        None => Err("expected a kind and an id, such as `Template/offer`, or the word `conflicts`"),
+        None => Err(InvalidDocumentName),
     }
 }

@@ -24,6 +24,11 @@ pub(crate) struct ListChange {
     pub stated_at: Option<Timestamp>,
 }
 
+/// The trait that has the lists was given another kind of value.
+#[derive(Debug, thiserror::Error)]
+#[error("trait `{LISTS_TRAIT}` is not a list")]
+pub(crate) struct NotAList;
+
 /// Whether an event is a `List Changed`. Without the property `list`, it is the sender's own event of that name.
 pub(crate) fn is_change(event: &Event, format: DataFormat) -> bool {
     event.name.as_str() == CHANGED
@@ -45,16 +50,16 @@ pub(crate) fn apply_event(profile: &mut Profile, event: &Event, at: Timestamp) -
         _ => return Err(invalid_property("status", "expected `added` or `removed`")),
     };
     let change = ListChange { list, is_added, at, stated_at: event.client_timestamp.is_some().then_some(at) };
-    change.apply(profile, DataFormat::EXACT_LISTS).map_err(|why| invalid_property("list", why))
+    change.apply(profile, DataFormat::EXACT_LISTS).map_err(|why| invalid_property("list", why.to_string()))
 }
 
 impl ListChange {
     /// Changes the profile, unless a later change of the same list has overtaken this one.
-    pub fn apply(&self, profile: &mut Profile, format: DataFormat) -> Result<(), String> {
+    pub fn apply(&self, profile: &mut Profile, format: DataFormat) -> Result<(), NotAList> {
         let mut lists = match profile.traits.get(LISTS_TRAIT) {
             None => Vec::new(),
             Some(Value::List(lists)) => lists.clone(),
-            Some(_) => return Err(format!("trait `{LISTS_TRAIT}` is not a list")),
+            Some(_) => return Err(NotAList),
         };
         let name = Value::from(self.list.as_str());
         let is_overtaken = self.stated_at.is_some_and(|at| parts::is_overtaken(profile, LISTS_TRAIT, &self.list, at));

@@ -55,6 +55,7 @@ pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &List
     let mut profile = Profile::clone(&turn.state.profile);
     let result = change_of_list
         .apply(&mut profile, turn.environment.settings.format)
+        .map_err(|error| error.to_string())
         .and_then(|()| if profile == *turn.state.profile { Ok(()) } else { store_profile(turn, profile) });
     match result {
         Ok(()) => {

@@ -7,9 +7,13 @@ use std::path::{Path, PathBuf};
 
 use crate::CliError;
 
+#[derive(Debug, thiserror::Error)]
+#[error("expected a name such as `shop`")]
+pub(super) struct EmptySourceName;
+
 /// Parses `--source`, which may also be the address of a remote.
-pub(super) fn name(text: &str) -> Result<String, &'static str> {
-    Some(without_protocol(text.trim())).filter(|name| !name.is_empty()).ok_or("expected a name such as `shop`")
+pub(super) fn name(text: &str) -> Result<String, EmptySourceName> {
+    Some(without_protocol(text.trim())).filter(|name| !name.is_empty()).ok_or(EmptySourceName)
 }
 
 /// Returns the name of the repository and the path within it, or else the absolute path. A `name` from the user also

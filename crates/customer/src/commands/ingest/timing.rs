@@ -30,7 +30,8 @@ pub(crate) fn resolve_timing(
     at: Timestamp,
     settings: &DecisionSettings,
 ) -> Result<EventTiming, EventRejection> {
-    // A profile keeps traits, lists, consents and subscriptions for good, so the history's retention does not limit them.
+    // A profile keeps traits, lists, consents and subscriptions for good, so the history's retention does not limit
+    // them.
     let is_state = event.kind == EventKind::Identify
         || crate::profile::is_statement(event)
         || crate::profile::lists::is_change(event, settings.format);

@@ -252,7 +252,9 @@ impl SimulatedSender {
     ) -> AttemptOutcome {
         let customer = forecast.customer();
         let channel = self.channel(attempt);
-        let rendered = match self.render(customer.id(), attempt, channel.kind) {
+        let library = Arc::clone(&self.snapshot.library);
+        let render = |attempt| self.render_template(customer.id(), attempt, channel.kind);
+        let rendered = match attempt.clone().render(&library, render) {
             Ok(rendered) => rendered,
             Err(names) => {
                 if !forecast.is_at_other_message() {
@@ -304,16 +306,6 @@ impl SimulatedSender {
     }
 
     /// The message, or the values and parts that fail. `None` if it lacks only what an event would provide.
-    fn render(
-        &mut self,
-        customer: &CustomerId,
-        attempt: &DeliveryPermit,
-        kind: ChannelKind,
-    ) -> Result<Option<RenderedMessage>, Vec<String>> {
-        let library = Arc::clone(&self.snapshot.library);
-        attempt.clone().render(&library, |attempt| self.render_template(customer, attempt, kind))
-    }
-
     fn render_template(
         &mut self,
         customer: &CustomerId,
