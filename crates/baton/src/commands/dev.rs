@@ -59,7 +59,7 @@ pub(crate) struct DevArgs {
     /// Node configuration whose `delivery` section is used, so that its providers send real messages
     ///
     /// Channels for which it has no provider are still written to the file.
-    #[arg(long, value_name = "FILE", conflicts_with = "nodes")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "smtp"])]
     providers: Option<PathBuf>,
     /// Mail server for the channel `email`, without TLS or a login, such as a local Mailpit at 127.0.0.1:1025
     #[arg(long, value_name = "ADDRESS", value_parser = listen_address)]
