@@ -49,7 +49,7 @@ pub use baton_rules::{EventFields, EventTrack, StoredRuleState, TrackedEvent};
 pub use command::{CustomerCommand, FullQueuePolicy, ModelChoice};
 pub use customer::Customer;
 pub use customer::empty_sections::EmptySections;
-pub use customer::erasure::opt_outs_in;
+pub use customer::erasure::{opt_outs, opt_outs_in};
 pub use customer::facts::StatsBaseline;
 pub use customer::feed::{FeedBaseline, FeedItem, MessageState, PermissionState};
 pub use customer::forecast::CustomerForecast;

@@ -143,6 +143,22 @@ impl Tombstone {
         self.is_requested() || is_repeated || self.kept != RetainedState::default() || has_opt_outs
     }
 
+    /// Returns the addresses that the customer still had, without their opt-outs.
+    pub fn last_addresses(&self) -> impl Iterator<Item = HashedAddress> {
+        let last = self.addresses.iter().filter(|address| address.is_current);
+        last.map(|address| HashedAddress { opt_outs: Vec::new(), ..*address })
+    }
+
+    /// Makes the last addresses of `source` last addresses of this customer too.
+    pub fn add_last_addresses(&mut self, source: &Self) {
+        for address in source.last_addresses() {
+            match self.addresses.iter_mut().find(|known| known.key == address.key) {
+                Some(known) => known.is_current = true,
+                None => self.addresses.push(address),
+            }
+        }
+    }
+
     /// Adds an entry that stops all messages to each current address.
     pub fn suppress(&mut self, at: Timestamp) {
         self.suppressed_at = Some(at);

@@ -86,6 +86,40 @@ async fn a_repeated_erasure_can_suppress_the_address_that_the_id_is() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_under_an_erased_alias_reaches_the_last_address_of_the_person() {
+    let fixture = CustomerFixture::start().await;
+    for [primary, alias] in [["finn", "f"], ["gwen", "g"], ["hal", "h"]] {
+        fixture.ingest([with_default_email(alias), did(alias, "Asked")]).await;
+        fixture.ingest([with_default_email(primary)]).await;
+        fixture.run(&format!("customer merge {alias} {primary} --reason duplicate")).await;
+        fixture.erase(primary).await;
+    }
+    let offer = fixture.deliveries().remove(2);
+    let link = fixture.public(text(&offer["message"]["unsubscribe_url"]).strip_prefix(PUBLIC_URL).unwrap());
+    fixture.erase("f --suppress").await;
+    fixture.assert_rejects_event(subscription("g", "offers", "unsubscribed")).await;
+    assert_eq!(curl(&[&link, "--data", "List-Unsubscribe=One-Click"], b"").await.status, 200);
+    for (name, expected) in [("finn", SUPPRESSED), ("gwen", "failed unsubscribed"), ("hal", "failed unsubscribed")] {
+        let outcome = fixture.first_outcome(&format!("new-{name}"), &format!("{name}@example.org"), "Asked").await;
+        assert_eq!(outcome, expected, "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_of_an_allowed_id_reaches_its_last_address_unless_it_has_another() {
+    let fixture = CustomerFixture::start().await;
+    for id in ["finn", "gwen"] {
+        fixture.ingest([with_default_email(id)]).await;
+        fixture.erase(id).await;
+        fixture.run(&format!("customer allow {id}")).await;
+    }
+    fixture.ingest([with_email("gwen", "other@example.org")]).await;
+    fixture.ingest(["finn", "gwen"].map(|id| subscription(id, "offers", "unsubscribed"))).await;
+    assert_eq!(fixture.first_outcome("new-1", "finn@example.org", "Asked").await, "failed unsubscribed");
+    assert_eq!(fixture.first_outcome("new-2", "gwen@example.org", "Asked").await, "accepted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn entries_of_the_suppression_list_keep_applying_but_are_no_longer_readable() {
     let fixture = CustomerFixture::start().await;
     fixture.ingest([with_email("finn", "finn.former@example.org")]).await;

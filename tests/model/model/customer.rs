@@ -12,7 +12,7 @@ pub(crate) struct Customer {
     pub(super) state: State,
     /// When this id was last erased.
     pub(super) erased_at: Option<Time>,
-    /// The address at that erasure, and whether the record of this id has it.
+    /// The address at that erasure, and whether the record of this id has no other.
     pub(super) erased_address: Option<(Mailbox, Truth)>,
     pub(super) address: Option<Mailbox>,
     pub(super) address_at: Option<Time>,

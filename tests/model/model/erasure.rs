@@ -59,6 +59,20 @@ impl Model {
     pub(super) fn opt_out_after_erasure(&mut self, id: Id, opt_out: &OptOut) {
         let opt_out = opt_out.clone().through("its arrival after an erasure");
         self.opt_out(id, &opt_out);
+        self.list_for_last_address(id, &opt_out);
+    }
+
+    /// The same holds for an id that has returned, until it has an address.
+    pub(super) fn opt_out_after_return(&mut self, id: Id, opt_out: &OptOut) {
+        let customer = self.customer(id);
+        if customer.address.is_none() {
+            let is_certain = customer.former.is_empty() && opt_out.at == self.now() && self.ids_of(id).len() == 1;
+            let opt_out = opt_out.holding(Truth::certain_if(is_certain)).through("its arrival after a return");
+            self.list_for_last_address(self.primary(id), &opt_out);
+        }
+    }
+
+    fn list_for_last_address(&mut self, id: Id, opt_out: &OptOut) {
         for (mailbox, is_recorded) in self.last_addresses(id) {
             let entry = OptOut { author: Some(id), ..opt_out.holding(opt_out.holds & is_recorded) };
             self.list[mailbox as usize].add_own(entry.through("the list"), self.step);
@@ -77,11 +91,11 @@ impl Model {
         }
     }
 
-    /// The address in the record of an erased id. The record of an alias may have another of the person's addresses.
+    /// The address in the record of an erased id. The record of an alias may have the person's other address too.
     fn last_addresses(&self, id: Id) -> Vec<(Mailbox, Truth)> {
-        let Some((last, is_recorded)) = self.customer(id).erased_address else { return Vec::new() };
-        let possible = Mailbox::ALL.into_iter().filter(|mailbox| *mailbox == last || !is_recorded.is_certain());
-        possible.map(|mailbox| (mailbox, is_recorded)).collect()
+        let Some((last, is_only)) = self.customer(id).erased_address else { return Vec::new() };
+        let possible = Mailbox::ALL.into_iter().filter(|mailbox| *mailbox == last || !is_only.is_certain());
+        possible.map(|mailbox| (mailbox, Truth::certain_if(mailbox == last))).collect()
     }
 
     /// Lists the opt-outs of a customer's former addresses for their last one, unless another customer with that

@@ -159,7 +159,9 @@ impl Model {
             Event::OptIn => self.opt_in(id, Grant::BOTH, proof, at, Truth::Yes),
             Event::HistoricalOptIn => self.import_opt_in(id, Truth::Yes),
             Event::Withdraw | Event::Unsubscribe | Event::UnsubscribeAll => {
-                self.opt_out(id, &OptOut { at, is_event: true, ..self.new_opt_out(cause_of(event)?) });
+                let opt_out = OptOut { at, ..self.new_opt_out(cause_of(event)?) };
+                self.opt_out_after_return(id, &opt_out);
+                self.opt_out(id, &OptOut { is_event: true, ..opt_out });
             }
             Event::Pause => self.opt_out(id, &self.new_opt_out(Cause::Unsubscribe)),
             Event::Welcome => {

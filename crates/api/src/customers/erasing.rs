@@ -14,7 +14,7 @@ use baton_control::suppression::StatingCustomer;
 use baton_customer::{CustomerCommand, MergeCause, MergeStep};
 use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::address::{AddressKind, LookupAddress};
-use baton_model::erasure::{HashedAddress, RetainedState, RetentionExpiry, Tombstone};
+use baton_model::erasure::{HashedAddress, RetentionExpiry, Tombstone};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::ALL_TOPICS;
@@ -62,7 +62,7 @@ impl CustomerService {
         }
         let pb::EraseCustomerResponse { erased_subscribers, remaining_customers, sign_ups, .. } =
             Box::pin(self.erase_same_address(&request, &customer, by)).await?;
-        let response = self.erase_id(request, by.owner()?, &customer, None, &RetainedState::default(), None).await?;
+        let response = self.erase_id(request, by.owner()?, &customer, None, None, None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
             return Err(ClusterError::unavailable(
                 "the customer is erased, but their other ids are still being erased",
@@ -170,7 +170,7 @@ impl CustomerService {
         let request = pb::EraseCustomerRequest { reason: primary.reason.clone(), suppress, ..Default::default() };
         // If this request is repeated, the id may have returned as another customer.
         let cutoff = primary.expiry.map(|_| primary.erased_at);
-        self.erase_id(request, primary.by.clone(), &alias, alias_of, &primary.kept, cutoff).await.map(drop)
+        self.erase_id(request, primary.by.clone(), &alias, alias_of, Some(primary), cutoff).await.map(drop)
     }
 
     /// Erases one id. With a `cutoff`, this is an expiry: it spares a customer who was active since then, and the id is
@@ -181,7 +181,7 @@ impl CustomerService {
         by: Owner,
         customer: &CustomerId,
         alias_of: Option<CustomerId>,
-        inherited: &RetainedState,
+        primary: Option<&Tombstone>,
         cutoff: Option<Timestamp>,
     ) -> Result<pb::EraseCustomerResponse, RpcError> {
         let reason = validate_reason(request.reason)?;
@@ -233,20 +233,17 @@ impl CustomerService {
         let mut tombstone = match found.tombstone {
             Some(mut known) if known.allowed.is_none() => {
                 // An erasure without `suppress` has not kept the address that the id is.
-                if request.suppress && !known.addresses.iter().any(|address| address.is_current) {
-                    for address in new.addresses.into_iter().filter(|address| address.is_current) {
-                        match known.addresses.iter_mut().find(|listed| listed.key == address.key) {
-                            Some(listed) => listed.is_current = true,
-                            None => known.addresses.push(address),
-                        }
-                    }
+                if request.suppress && known.last_addresses().next().is_none() {
+                    known.add_last_addresses(&new);
                 }
                 known
             }
             Some(earlier) => combine_tombstones(earlier, new, found.has_customer),
             None => new,
         };
-        tombstone.kept.add(inherited);
+        if let Some(primary) = primary {
+            tombstone.kept.add(&primary.kept);
+        }
         if !has_links {
             // This precedes `suppress`, whose entry would hide an earlier one with the same cause.
             let person = CustomerRecipient { id: customer, profile: &found.profile };
@@ -266,6 +263,10 @@ impl CustomerService {
                 tombstone.suppress(now);
             }
             for_list.suppress(now);
+        }
+        // The erasure of the primary has listed these. They are for what arrives later under the alias.
+        if let Some(primary) = primary {
+            tombstone.add_last_addresses(primary);
         }
         let shared = self.shared_addresses(customer, &tombstone).await?;
         self.list.erase(vec![for_list.clone()], shared.clone()).await.map_err(ClusterError::from)?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_jobs::today;
 use baton_model::confirmation::SIGN_UP_PREFIX;
-use baton_model::erasure::{CustomerRetention, RetainedState};
+use baton_model::erasure::CustomerRetention;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
@@ -86,15 +86,8 @@ impl CustomerService {
         let days = retention.days_for(customer).unwrap_or_default();
         let reason = format!("no activity for {days} {}", if days == 1 { "day" } else { "days" });
         let request = pb::EraseCustomerRequest { reason, ..Default::default() };
-        self.erase_id(
-            request,
-            AuditActor::component(REQUESTER).owner()?,
-            customer,
-            None,
-            &RetainedState::default(),
-            Some(cutoff),
-        )
-        .await
-        .map(drop)
+        self.erase_id(request, AuditActor::component(REQUESTER).owner()?, customer, None, None, Some(cutoff))
+            .await
+            .map(drop)
     }
 }

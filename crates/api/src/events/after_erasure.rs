@@ -1,16 +1,17 @@
-//! Puts the opt-outs in an erased customer's rejected events on the suppression list. A shop that closes an account
-//! often sends them just after the erasure, and they must also apply if the person returns under another id.
+//! Lists the opt-outs of an erased customer for their last addresses. A shop that closes an account often sends them
+//! just after the erasure, and they must also apply if the person returns under another id. The same holds after the id
+//! was allowed again, for as long as it has no address.
 
-use baton_customer::{is_statement, opt_outs_in};
+use baton_customer::{is_statement, opt_outs, opt_outs_in};
+use baton_model::address::LookupAddress;
 use baton_model::erasure::{RetainedOptOut, RetainedState};
-
 use baton_model::reason::ReasonCode;
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_rpc::status::RpcError;
-use baton_storage::records::erasures;
+use baton_storage::records::{erasures, profile_of};
 use baton_worker::shards::ServedShard;
 
 use super::{LocalEvents, NO_LEADER};
@@ -36,7 +37,7 @@ impl LocalEvents {
         events.iter().enumerate().filter_map(stated).collect()
     }
 
-    /// Lists the opt-outs whose events were rejected because of an erasure. If that fails, the sender must try again.
+    /// Lists the opt-outs of events whose customer was erased. If that fails, the sender must try again.
     pub(super) async fn list_opt_outs_of_erased(
         &self,
         served: &ServedShard,
@@ -45,9 +46,12 @@ impl LocalEvents {
     ) {
         for StatedOptOut { index, customer, opt_outs } in stated {
             let outcome = &mut outcomes[index];
-            if matches!(outcome, EventOutcome::Rejected { reason, .. } if reason.code == ReasonCode::Erased)
-                && Box::pin(self.add_to_list(served, &customer, opt_outs)).await.is_err()
-            {
+            let is_relevant = match outcome {
+                EventOutcome::Rejected { reason, .. } => reason.code == ReasonCode::Erased,
+                EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) => self.list.has_authors(),
+                _ => false,
+            };
+            if is_relevant && Box::pin(self.add_to_list(served, &customer, opt_outs)).await.is_err() {
                 *outcome = NO_LEADER;
             }
         }
@@ -57,11 +61,28 @@ impl LocalEvents {
         &self,
         served: &ServedShard,
         customer: &CustomerId,
-        stated: RetainedState,
+        mut stated: RetainedState,
     ) -> Result<(), RpcError> {
         let id = self.list.hasher().map_err(ClusterError::from)?.erasure_id(customer);
-        let tombstone = served.read(move |records| erasures::tombstone(records, id)).await?;
-        let Some(tombstone) = tombstone.filter(|tombstone| tombstone.allowed.is_none()) else { return Ok(()) };
+        let Some(tombstone) = served.read(move |records| erasures::tombstone(records, id)).await? else {
+            return Ok(());
+        };
+        if tombstone.allowed.is_some() {
+            let id = customer.clone();
+            let profile = served.read(move |records| profile_of(records, &id)).await?;
+            if LookupAddress::all_from_traits(&profile.traits).next().is_some() || !profile.former_addresses.is_empty()
+            {
+                return Ok(());
+            }
+            // The profile knows whether each opt-out still holds, and since when if the event is a repeated one.
+            let holding = opt_outs(&profile);
+            stated.denied = holding.denied.into_iter().filter(|(id, _)| stated.denied.contains_key(id)).collect();
+            stated.unsubscribed =
+                holding.unsubscribed.into_iter().filter(|(id, _)| stated.unsubscribed.contains_key(id)).collect();
+            if stated == RetainedState::default() {
+                return Ok(());
+            }
+        }
         if self.list.has_authors() {
             let listed = self.list.list_opt_outs_of_erased(customer, &tombstone, &stated).await;
             return Ok(listed.map_err(ClusterError::from)?);

@@ -239,7 +239,8 @@ fn alias_erasure_requests(
     identity: &CustomerIdentity,
     tombstone: &Tombstone,
 ) -> Vec<CrossCustomerRequest> {
-    let tombstone = Arc::new(Tombstone { addresses: Vec::new(), tokens: Vec::new(), ..tombstone.clone() });
+    let addresses = tombstone.last_addresses().collect();
+    let tombstone = Arc::new(Tombstone { addresses, tokens: Vec::new(), ..tombstone.clone() });
     // The customer that this one is being merged into may have been erased before it received these aliases.
     let handed_over = identity.handover().into_iter().flat_map(|handover| &handover.aliases);
     let complete = identity.aliases.iter().chain(handed_over).map(|alias| (alias, false));
@@ -251,7 +252,8 @@ fn alias_erasure_requests(
     complete.chain(identity.claims.iter().map(|claim| (claim, true))).map(request).collect()
 }
 
-fn opt_outs(profile: &Profile) -> RetainedState {
+/// Returns the denied consents and the unsubscribed topics of a profile.
+pub fn opt_outs(profile: &Profile) -> RetainedState {
     let denied = profile.consents.iter().filter(|(_, stated)| stated.value == Consent::Denied);
     let unsubscribed = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
     RetainedState {
