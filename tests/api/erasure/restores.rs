@@ -121,15 +121,22 @@ async fn a_file_supplies_a_complaint_that_came_after_the_erasure_and_the_backup(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_supplies_an_unsubscribe_that_came_after_the_erasure_and_the_backup() {
-    let (old, monday) = with_mondays_backup(&["hal"]).await;
+    let (old, _) = with_mondays_backup(&["hal", "ines"]).await;
     old.erase("hal").await;
-    old.assert_rejects_event(subscription("hal", "offers", "unsubscribed")).await;
+    let backup = back_up(&old).await;
+    old.erase("ines").await;
+    for id in ["hal", "ines"] {
+        old.assert_rejects_event(subscription(id, "offers", "unsubscribed")).await;
+    }
     let file = old.file("erasures.jsonl");
     old.run(&format!("erasure export {file}")).await;
 
     let new = CustomerFixture::empty(2, FRIDAY).await;
-    restore(&new, &format!("{monday} --erasures {file}")).await;
-    assert_eq!(new.first_outcome("other", "hal@example.org", "Asked").await, "failed unsubscribed");
+    restore(&new, &format!("{backup} --erasures {file}")).await;
+    for id in ["hal", "ines"] {
+        let outcome = new.first_outcome(&format!("new-{id}"), &format!("{id}@example.org"), "Asked").await;
+        assert_eq!(outcome, "failed unsubscribed", "{id}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -193,7 +193,12 @@ impl SuppressionList {
     pub async fn restore_links(&self, all: Vec<ExportedTombstone>) -> Result<(), SuppressionError> {
         let mut changes = Vec::new();
         let mut with_entries = Vec::new();
-        for ExportedTombstone { tombstone, id_links: links, address_links, linked } in all {
+        for ExportedTombstone { tombstone, id_links: links, address_links, mut linked } in all {
+            // The backup may have this erasure already, but not the opt-outs that came after it.
+            let last = tombstone.addresses.iter().filter(|it| it.is_current && tombstone.allowed.is_none());
+            linked.extend(
+                last.filter(|it| !it.opt_outs.is_empty()).map(|it| HashedAddress { is_current: false, ..it.clone() }),
+            );
             changes.extend(id_links(tombstone.id, links));
             changes
                 .extend(address_links.into_iter().map(|(key, links)| rows::address_links_change(ListKey(key), links)));
