@@ -226,7 +226,10 @@ async fn a_person_who_has_only_signed_up_is_erased_by_their_address() {
     assert!(erase("Ada@example.org --dry-run").await.unwrap().contains("would erase 1 sign-up"));
     assert!(shop.customer(pending.as_str().unwrap()).await.is_some());
 
-    assert!(erase("Ada@example.org --suppress").await.unwrap().contains("erased 1 sign-up"));
+    assert!(erase("Ada@example.org").await.unwrap().contains("erased 1 sign-up"));
+    for repeated in ["Ada@example.org", "Ada@example.org --suppress"] {
+        erase(repeated).await.unwrap();
+    }
     assert_eq!(shop.customer(pending.as_str().unwrap()).await, None);
     shop.join("ada").await;
     assert!(shop.trigger("ada", "offer-email").await.is_empty());

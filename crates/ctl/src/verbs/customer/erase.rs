@@ -101,7 +101,9 @@ impl CustomerEraseArgs {
             Err(error) if error.exit == CliExit::NotFound && address.contains('@') => {
                 let Ok(id) = CustomerId::new(&address.trim().to_lowercase()) else { return Err(error) };
                 let preview = self.call(connection, id.as_str(), true).await?;
-                if preview.sign_ups > 0 && !preview.found { Ok(id.to_string()) } else { Err(error) }
+                // An interrupted erasure may have removed the sign-ups already.
+                let is_meant = preview.sign_ups > 0 || preview.erasure.is_some() || self.suppress;
+                if is_meant && !preview.found { Ok(id.to_string()) } else { Err(error) }
             }
             found => found,
         }
