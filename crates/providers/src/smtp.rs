@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_mail::reference;
+use baton_model::send::Category;
 use baton_net::TrustedCas;
 use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
@@ -29,7 +30,7 @@ use lettre::transport::smtp::Error as SmtpError;
 use lettre::transport::smtp::client::AsyncSmtpConnection;
 use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{Extension, MailBodyParameter, MailParameter};
-use lettre::transport::smtp::response::Response;
+use lettre::transport::smtp::response::{Response, Severity};
 use rustls::pki_types::{InvalidDnsNameError, ServerName};
 use tokio::time::{Instant, timeout};
 
@@ -37,7 +38,7 @@ use crate::mail_login::MailLogin;
 use connections::{PooledConnection, SmtpConnectionPool};
 use connector::SmtpConnector;
 use refusal::{EnvelopeSender, SmtpCommand};
-use reply::{describe, describe_acceptance, describe_io, text};
+use reply::{describe, describe_acceptance, describe_io, describe_unexpected, text};
 
 mod connections;
 mod connector;
@@ -59,6 +60,10 @@ const CONNECTIONS_PER_ATTEMPT_MAX: usize = 5;
 /// How long an attempt waits for a free connection. It has passed the last check of opt-outs already, and no request
 /// may begin more than a second after one. So the message then goes back to the outbox.
 const CONNECTION_WAIT_MAX: Duration = Duration::from_millis(200);
+
+/// How long an attempt may take to get a working connection, unless its message is transactional. A later transaction
+/// could follow an opt-out, so the connection is kept for the next attempt, which checks again.
+const TRANSACTION_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// The longest local part of a `return_path`. With `+` and a short reference, it has the 64 bytes that SMTP allows.
 pub const RETURN_PATH_USER_MAX: usize = 63 - reference::SHORT_DIGITS;
@@ -187,6 +192,9 @@ impl SmtpProvider {
             Ok(connection.session.smtp.read_response().await)
         };
         match timeout(self.timeout, exchange).await {
+            Ok(Ok(Ok(response))) if response.code().severity != Severity::PositiveCompletion => {
+                ProviderOutcome::Unknown { reason: describe_unexpected(&response) }
+            }
             Ok(Ok(Ok(response))) => {
                 self.connections.put_back(connection);
                 ProviderOutcome::Accepted {
@@ -217,6 +225,11 @@ impl SmtpProvider {
         for _ in 0..CONNECTIONS_PER_ATTEMPT_MAX {
             let mut connection =
                 self.connections.take(closed.take(), transaction.began_at, transaction.waits_until).await?;
+            if transaction.expires_at.is_some_and(|at| at < Instant::now()) {
+                self.connections.put_back(connection);
+                let reason = "the SMTP relay was slow to connect".to_owned();
+                return Err(ProviderOutcome::Throttled { reason, after: Duration::ZERO });
+            }
             match self.send_envelope(&mut connection.session.smtp, transaction).await {
                 Ok(refused_copies) => return Ok((connection, refused_copies)),
                 // The relay closed the connection while it was idle.
@@ -239,6 +252,9 @@ impl SmtpProvider {
                 Err(EnvelopeError::Unsupported(reason)) => {
                     self.connections.put_back(connection);
                     return Err(ProviderOutcome::FailedPermanently { reason: reason.to_owned() });
+                }
+                Err(EnvelopeError::Unexpected(response)) => {
+                    return Err(ProviderOutcome::RetryLater { reason: describe_unexpected(&response), after: None });
                 }
                 Err(EnvelopeError::TimedOut) => {
                     let reason =
@@ -275,10 +291,11 @@ impl SmtpProvider {
                 Err(EnvelopeError::Smtp(_, error)) if index > 0 && !is_closed(&error) => {
                     refused_copies.push(format!("; no copy to {recipient}: {}", describe(&error)));
                 }
-                result => result?,
+                result => drop(result?),
             }
         }
-        self.await_reply(SmtpCommand::Recipient, connection.command(Data)).await.map(|()| refused_copies)
+        let reply = self.await_reply(SmtpCommand::Recipient, connection.command(Data)).await?;
+        if reply.has_code(354) { Ok(refused_copies) } else { Err(EnvelopeError::Unexpected(reply)) }
     }
 
     /// Classifies the relay's error reply. Returns `None` if the relay did not reply.
@@ -301,9 +318,9 @@ impl SmtpProvider {
         &self,
         stage: SmtpCommand,
         command: impl Future<Output = Result<Response, SmtpError>>,
-    ) -> Result<(), EnvelopeError> {
+    ) -> Result<Response, EnvelopeError> {
         match timeout(self.command_timeout, command).await {
-            Ok(result) => result.map(drop).map_err(|error| EnvelopeError::Smtp(stage, error)),
+            Ok(result) => result.map_err(|error| EnvelopeError::Smtp(stage, error)),
             Err(_) => Err(EnvelopeError::TimedOut),
         }
     }
@@ -341,6 +358,8 @@ impl Provider for SmtpProvider {
                         waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
                         began_at: delivery.attempted_at,
                         waits_until: Instant::now() + CONNECTION_WAIT_MAX,
+                        expires_at: (delivery.category != Category::Transactional)
+                            .then(|| Instant::now() + TRANSACTION_DELAY_MAX),
                     })
                     .await
                 }
@@ -366,6 +385,8 @@ struct Transaction<'a> {
     began_at: Timestamp,
     /// When the wait for a free connection ends.
     waits_until: Instant,
+    /// After this, the transaction must not begin.
+    expires_at: Option<Instant>,
 }
 
 /// Why a transaction ended before its message.
@@ -374,6 +395,8 @@ enum EnvelopeError {
     /// The relay refused a copy temporarily.
     CopyDeferred(SmtpError),
     Unsupported(&'static str),
+    /// The relay did not ask for the message after `DATA`, so it would read the email's lines as commands.
+    Unexpected(Response),
     TimedOut,
 }
 

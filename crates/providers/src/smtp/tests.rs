@@ -70,7 +70,8 @@ fn the_envelope_has_every_recipient_and_no_header_has_a_blind_copy() {
 async fn many_attempts_at_once_all_arrive() {
     let sink = SmtpSink::start(LOOPBACK).await.unwrap();
     let provider = provider(sink.address());
-    let attempts = (0..64).map(|send| provider.deliver(testing::email(send, 1)));
+    let receipt = |send| DeliveryAttempt { category: Category::Transactional, ..testing::email(send, 1) };
+    let attempts = (0..64).map(|send| provider.deliver(receipt(send)));
     let accepted =
         futures::future::join_all(attempts).await.iter().filter(|outcome| outcome.name() == "accepted").count();
     assert_eq!((accepted, sink.receipts().sends()), (64, 64));
@@ -139,7 +140,7 @@ async fn an_internationalised_domain_needs_no_smtputf8() {
 
 #[tokio::test]
 async fn outcome_depends_on_the_phase_that_fails() {
-    let table: [(&'static [&'static str], &str, &str); 17] = [
+    let table: [(&'static [&'static str], &str, &str); 19] = [
         (&[""], "retry", "the SMTP relay closed the connection"),
         (&["-"], "retry", ""),
         (&["554 not you"], "retry", "554 not you"),
@@ -150,6 +151,8 @@ async fn outcome_depends_on_the_phase_that_fails() {
         (&["220 hi", HELLO, "250 ok", "554 5.7.1 Relay access denied"], "retry", "Relay access denied"),
         (&["220 hi", HELLO, "250 ok", "450 greylisted"], "retry", "greylisted"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "-"], "retry", "envelope"),
+        (&["220 hi", HELLO, "250 ok", "250 ok", "250 ok"], "retry", "unexpected reply"),
+        (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "354 more"], "unknown", "unexpected reply"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", ""], "unknown", ""),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "-"], "unknown", "no response to the message"),
         (&["220 hi", HELLO, "250 ok", "250 ok", "354 go", "452 full"], "retry", "full"),
@@ -224,11 +227,18 @@ async fn connection_is_reused_after_a_refusal() {
 }
 
 #[tokio::test]
-async fn a_relay_may_take_longer_to_greet_than_to_connect() {
+async fn a_relay_may_greet_slowly_but_only_a_transactional_email_waits_for_that() {
     let address = relay(&["~220 hi", HELLO, "250 ok", "250 ok", "354 go", "~250 done"]).await;
-    let config = SmtpConfig { connect_timeout: SLOW / 2, timeout: SLOW * 40, ..config(address) };
-    let outcome = SmtpProvider::new(config).unwrap().deliver(testing::email(1, 1)).await;
-    assert_eq!(outcome.name(), "accepted", "{outcome:?}");
+    let rows = [(Category::Transactional, &["accepted"][..]), (Category::Marketing, &["throttled", "accepted"])];
+    let rows = rows.map(|(category, outcomes)| async move {
+        let config = SmtpConfig { connect_timeout: SLOW / 2, timeout: SLOW * 40, ..config(address) };
+        let provider = SmtpProvider::new(config).unwrap();
+        for expected in outcomes {
+            let outcome = provider.deliver(DeliveryAttempt { category, ..testing::email(1, 1) }).await;
+            assert_eq!(outcome.name(), *expected, "{category:?}: {outcome:?}");
+        }
+    });
+    futures::future::join_all(rows).await;
 }
 
 #[tokio::test]
