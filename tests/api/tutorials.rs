@@ -9,7 +9,8 @@ use baton_ctl::{ClusterConnection, Endpoints};
 use serde_json::Value;
 use tempfile::TempDir;
 use tests::page;
-use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
 use tokio::process::{Child, Command};
 
 use crate::harness::{accepted, baton, eventually, identify, track};
@@ -257,4 +258,31 @@ async fn run_remaining_commands(terminal: &Terminal) {
     check("baton customer timeline ada", "was reported as opened").await;
     check("baton cluster status", "ready").await;
     check("baton cluster settings", "fallback_time_zone").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dev_node_logs_in_to_a_real_provider_with_its_password() {
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = relay.local_addr().unwrap().port();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let settings = format!(
+        "[delivery]\nchannels.email.providers = ['relay']\n[delivery.providers.relay]\ntype = 'smtp'\nhost = '127.0.0.1'\n\
+         port = {port}\nsecurity = 'plaintext'\nfrom = 'shop@shop.example'\nuser = 'shop'\npassword = 'hunter2'"
+    );
+    std::fs::write(&file, settings).unwrap();
+    let command = format!("baton dev --providers {}", file.path().display());
+    let terminal = Terminal::start(&command).await;
+    terminal.run(&format!("{command} --smtp 127.0.0.1:1 2>&1 | grep 'cannot be used with'")).await;
+    let code = "{kind: Template, id: code, send: {channel: email}, subject: S, text: T}";
+    terminal.run(&format!("echo '{{kind: Channel, id: email, type: email}}\n---\n{code}' | baton apply -f -")).await;
+    terminal.run("baton message send ada code --idempotency-key 1 --trait email=ada@example.org").await;
+
+    let mut stream = BufReader::new(relay.accept().await.unwrap().0);
+    let mut commands = String::new();
+    for reply in ["220 hi\r\n", "250-relay\r\n250 AUTH PLAIN\r\n"] {
+        stream.write_all(reply.as_bytes()).await.unwrap();
+        stream.read_line(&mut commands).await.unwrap();
+    }
+    // The user and the password, in Base64.
+    assert!(commands.contains("AUTH PLAIN AHNob3AAaHVudGVyMg=="), "{commands}");
 }
