@@ -124,6 +124,18 @@ async fn a_short_form_is_pulled_and_pruned_only_with_its_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_derived_journey_that_was_edited_is_pulled_as_a_document() {
+    let (cluster, checkout) = deployed().await;
+    checkout.write("journeys/shared.yaml", CHANNEL);
+    checkout.write("journeys/code.yaml", "{kind: Template, id: code, send: {channel: app}, text: Code}");
+    checkout.run("baton apply journeys").await;
+    let journey = checkout.run("baton get journey code").await;
+    cluster.edit_in_console(&format!("{{kind: Template, id: code, text: Code}}\n---\n{journey}\nname: Codes")).await;
+    has(&checkout.run("baton pull journeys").await, "Journey/code added");
+    has(&checkout.run("baton apply journeys").await, "nothing changed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_laptop_and_a_pipeline_are_one_source_and_another_repository_is_not() {
     let (cluster, pipeline) = deployed().await;
     let laptop = pipeline.clone_at("HEAD").await;

@@ -2,8 +2,9 @@
 
 mod file_changes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use baton_journey::short_forms;
 use baton_journey::text::SourceText;
 use baton_journey::text::edit::merge::{MergeError, has_same_values, merge};
 use baton_model::plural::counted;
@@ -57,13 +58,17 @@ impl PullArgs {
         let ours = copy.documents()?;
         let published = published_versions(connection).await?;
         let edits = self.edits(connection, &copy, &ours, &published).await?;
+        let parts: BTreeSet<_> =
+            ours.values().flat_map(|it| short_forms::parts(&it.text)).map(|(name, _)| name).collect();
         let mut conflicts = Vec::new();
         let mut pulled = Vec::new();
         for (name, unseen) in &edits {
             let document = ours.get(name);
+            // An edit has made a document of what is only a part of a short form in the files.
+            let base_version = if document.is_none() && parts.contains(name) { 0 } else { unseen.base_version };
             let texts = Texts {
                 ours: document.map(|document| &*document.text),
-                base: unseen_edits::text(connection, name, unseen.base_version).await?,
+                base: unseen_edits::text(connection, name, base_version).await?,
                 theirs: unseen_edits::text(connection, name, unseen.current_version).await?,
             };
             match self.resolve(name, &texts) {
