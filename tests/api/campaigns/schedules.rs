@@ -20,4 +20,6 @@ async fn a_schedule_shows_its_next_dates_or_is_refused() {
         let warnings = shop.apply(&text).await;
         assert!(message(&warnings, "next_dates").contains(expected), "{text}: {warnings:?}");
     }
+    let printed = shop.run("validate", &report(month_end, "")).await;
+    assert!(printed.contains("note: ") && !printed.contains("warning"), "{printed}");
 }

@@ -9,6 +9,7 @@ use tonic_types::StatusExt;
 use super::delete::{EnrolmentAction, failure};
 use super::documents;
 use super::unseen_edits::UnseenEdits;
+use super::validate::warning_lines;
 use super::working_copy::{WorkingCopy, WorkingCopyArgs};
 use crate::verbs::by::by;
 use crate::{CliError, ClusterConnection, CommandOutput};
@@ -121,7 +122,7 @@ pub(super) fn text(response: &pb::ApplyResponse, dry_run: bool, running: Enrolme
         let are = agreeing(pending_shards.len(), "is", "are");
         lines.push(format!("{shards} {are} not using this version yet: {pending_shards:?}"));
     }
-    lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));
+    lines.extend(warning_lines(warnings, &response.warning_details));
     lines.join("\n")
 }
 

@@ -1,5 +1,6 @@
 //! `baton validate`
 
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::plural::{agreeing, counted};
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
@@ -49,11 +50,20 @@ pub(super) async fn validate(
     Ok(connection.client().ask(request, async |node, request| node.definitions().validate(request).await).await?)
 }
 
+/// Labels each warning. The dates of a schedule are only for the author to check.
+pub(super) fn warning_lines(warnings: &[String], details: &[pb::DocumentError]) -> impl Iterator<Item = String> {
+    let notes = details.iter().filter(|detail| detail.code == DiagnosticCode::NextDates.as_str());
+    warnings.iter().map(move |text| {
+        let label = if notes.clone().any(|note| text.ends_with(&note.message)) { "note" } else { "warning" };
+        format!("{label}: {text}")
+    })
+}
+
 /// The errors, or else `valid` followed by the warnings.
 pub(super) fn build_output(response: &pb::ValidateResponse, valid: String) -> CommandOutput {
     let value = json::from_pb(response);
     if response.errors.is_empty() {
-        let warnings = response.warnings.iter().map(|warning| format!("warning: {warning}"));
+        let warnings = warning_lines(&response.warnings, &response.warning_details);
         return CommandOutput::new(value, std::iter::once(valid).chain(warnings).collect::<Vec<_>>().join("\n"));
     }
     let mut lines: Vec<String> = response.errors.iter().map(display::document_error).collect();
