@@ -79,7 +79,12 @@ impl DocumentForm<'_> {
 
     /// Renders an input for the id of another document.
     pub(super) fn reference(&self, codec: FieldCodec, at: &str, label: &str, kind: &str) -> Html {
-        let options = self.options(kind, if codec == FieldCodec::Required { "Choose…" } else { "None" });
+        self.reference_or(codec, at, label, kind, if codec == FieldCodec::Required { "Choose…" } else { "None" })
+    }
+
+    /// Like [`Self::reference`], with the label of the empty choice.
+    pub(super) fn reference_or(&self, codec: FieldCodec, at: &str, label: &str, kind: &str, empty: &str) -> Html {
+        let options = self.options(kind, empty);
         let can_create = options.len() == 1 && matches!(kind, "Topic" | "Purpose" | "Channel");
         let create = self.button(
             &EditorCommand::Create(at.to_owned(), kind.to_owned(), json!("")),

@@ -134,10 +134,11 @@ pub(super) fn event(form: &DocumentForm<'_>, at: &str, codec: FieldCodec, label:
 }
 
 pub(super) fn permission(form: &DocumentForm<'_>) -> Html {
+    let inherited = if form.tree["topic"].is_string() { "The topic's purpose, if any" } else { "None" };
     html! {
         div.row {
             (form.reference(FieldCodec::Optional, "topic", "Topic", "Topic"))
-            (form.reference(FieldCodec::Optional, "purpose", "Needs consent to", "Purpose"))
+            (form.reference_or(FieldCodec::Optional, "purpose", "Needs consent to", "Purpose", inherited))
         }
     }
 }
