@@ -4,6 +4,7 @@
 mod codes;
 mod corrections;
 mod forecasts;
+mod lists;
 mod recent;
 mod references;
 mod renamed_events;

@@ -59,6 +59,9 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     for name in [LISTS_TRAIT, TAGS_TRAIT] {
         merge_lists(&mut merged, name, &ours, &shared);
     }
+    if turn.supports(DataFormat::EXACT_LISTS) {
+        profile::lists::remove_left(&mut merged, [&ours, &shared]);
+    }
     if dropped > 0 {
         let detail = format!("the profile is full, so traits of the merged customer were dropped: {dropped}");
         turn.record_limit_reached(Reason::new(ReasonCode::CustomerTooLarge, detail));

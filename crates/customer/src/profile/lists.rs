@@ -5,6 +5,7 @@ use baton_model::customer_set::{CustomerSet, LISTS_TRAIT};
 use baton_model::event::{Event, EventKind};
 use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
+use baton_model::time::{CLOCK_SKEW_MAX, saturating_add};
 use baton_model::value::Value;
 use jiff::Timestamp;
 
@@ -71,11 +72,27 @@ impl ListChange {
             profile.traits.insert(LISTS_TRAIT.to_owned(), Value::List(lists));
             profile.touch_traits([&LISTS_TRAIT.to_owned()], at);
         }
-        // A customer who has left stays out if an earlier addition arrives late, even if their leaving had no time.
-        let left_at = (!self.is_added && format >= DataFormat::EXACT_LISTS).then_some(self.at);
-        if let Some(at) = self.stated_at.or(left_at) {
+        // A change without a time also holds against an earlier one that arrives late. If they are close, the clocks
+        // may differ, and then the removal wins.
+        let own_time = if self.is_added { saturating_add(self.at, -CLOCK_SKEW_MAX) } else { self.at };
+        if let Some(at) = self.stated_at.or((format >= DataFormat::EXACT_LISTS).then_some(own_time)) {
             parts::touch(profile, LISTS_TRAIT, [self.list.as_str()], at);
         }
         Ok(())
     }
+}
+
+/// Removes from `merged` each list that one of two profiles has left since the other joined it.
+pub(crate) fn remove_left(merged: &mut Profile, both: [&Profile; 2]) {
+    let Some(Value::List(lists)) = merged.traits.get_mut(LISTS_TRAIT) else { return };
+    lists.retain(|list| {
+        let Some(name) = list.as_str() else { return true };
+        let is_member =
+            |profile: &Profile| matches!(profile.traits.get(LISTS_TRAIT), Some(Value::List(all)) if all.contains(list));
+        let own_time = |profile: &Profile| parts::own_time(profile, LISTS_TRAIT, name);
+        let stated_at = |profile| own_time(profile).max(parts::own_time(profile, LISTS_TRAIT, parts::WHOLE));
+        let joined_at = both.into_iter().filter(|it| is_member(it)).map(stated_at).max().flatten();
+        let left_at = both.into_iter().filter(|it| !is_member(it)).filter_map(own_time).max();
+        left_at.is_none() || joined_at > left_at
+    });
 }
