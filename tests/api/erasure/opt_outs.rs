@@ -10,7 +10,7 @@ use super::{
     CustomerFixture, DOCUMENTS, MONDAY, PUBLIC_URL, columns, did, items, subscription, text, with_default_email,
     with_email,
 };
-use crate::harness::{apply, eventually, identify};
+use crate::harness::{apply, eventually, identify, track};
 
 /// The outcome of a message to an address on the suppression list.
 const SUPPRESSED: &str = "failed suppression_list";
@@ -117,6 +117,32 @@ async fn an_opt_out_of_an_allowed_id_reaches_its_last_address_unless_it_has_anot
     fixture.ingest(["finn", "gwen"].map(|id| subscription(id, "offers", "unsubscribed"))).await;
     assert_eq!(fixture.first_outcome("new-1", "finn@example.org", "Asked").await, "failed unsubscribed");
     assert_eq!(fixture.first_outcome("new-2", "gwen@example.org", "Asked").await, "accepted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_arrives_under_an_erased_id_stops_its_address_unless_it_may_be_an_unticked_box() {
+    let fixture = CustomerFixture::start().await;
+    let refusal = |id| track(id, "refusal", "Consent Changed", &json!({"purpose": "ads", "status": "denied"}));
+    fixture.ingest(["finn", "gwen", "hal"].map(with_default_email)).await;
+    fixture.ingest([did("anonymous:v", "Browsed")]).await;
+    fixture.run("customer merge anonymous:v hal --reason duplicate").await;
+    for id in ["finn", "gwen", "hal", "ines@example.org"] {
+        fixture.erase(id).await;
+    }
+    for id in ["finn", "gwen"] {
+        fixture.run(&format!("customer allow {id}")).await;
+    }
+    let late =
+        pb::Event { timestamp: "2026-03-01T09:00:00Z".to_owned(), ..subscription("finn", "offers", "unsubscribed") };
+    for event in [late, refusal("anonymous:v"), subscription("ines@example.org", "offers", "unsubscribed")] {
+        fixture.assert_rejects_event(event).await;
+    }
+    fixture.ingest([refusal("gwen")]).await;
+    assert_eq!(entries(&fixture).await, json!([[null, "unsubscribe"], [null, "unsubscribe"]]));
+    for name in ["finn", "ines"] {
+        let outcome = fixture.first_outcome(&format!("new-{name}"), &format!("{name}@example.org"), "Asked").await;
+        assert_eq!(outcome, "failed unsubscribed", "{name}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

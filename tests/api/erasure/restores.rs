@@ -128,6 +128,7 @@ async fn a_file_supplies_an_unsubscribe_that_came_after_the_erasure_and_the_back
     for id in ["hal", "ines"] {
         old.assert_rejects_event(subscription(id, "offers", "unsubscribed")).await;
     }
+    old.run("customer allow ines").await;
     let file = old.file("erasures.jsonl");
     old.run(&format!("erasure export {file}")).await;
 

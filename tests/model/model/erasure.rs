@@ -32,12 +32,13 @@ impl Model {
         for (mailbox, was_theirs) in formers.chain(customer.address.map(|own| (own, Truth::Yes))) {
             self.list_mut(mailbox).is_erased = self.list(mailbox).is_erased | was_theirs;
         }
+        let last = customer.address.map(|own| (own, Truth::Yes)).or(customer.erased_address);
         self.erased_revenue += customer.ledger.revenue();
         for erased in self.ids_of(id) {
             self.customers[erased as usize] = Customer {
                 state: State::Erased,
                 erased_at: Some(self.now()),
-                erased_address: customer.address.map(|own| (own, Truth::certain_if(erased == id))),
+                erased_address: last.map(|(own, is_only)| (own, is_only & Truth::certain_if(erased == id))),
                 opt_outs: kept.iter().map(|opt_out| opt_out.clone().through("an erasure")).collect(),
                 ..Customer::default()
             };
@@ -62,10 +63,10 @@ impl Model {
         self.list_for_last_address(id, &opt_out);
     }
 
-    /// The same holds for an id that has returned, until it has an address.
+    /// The same holds for an unsubscribe of an id that has returned, until it has an address.
     pub(super) fn opt_out_after_return(&mut self, id: Id, opt_out: &OptOut) {
         let customer = self.customer(id);
-        if customer.address.is_none() {
+        if customer.address.is_none() && opt_out.cause == Cause::Unsubscribe {
             let is_certain = customer.former.is_empty() && opt_out.at == self.now() && self.ids_of(id).len() == 1;
             let opt_out = opt_out.holding(Truth::certain_if(is_certain)).through("its arrival after a return");
             self.list_for_last_address(self.primary(id), &opt_out);

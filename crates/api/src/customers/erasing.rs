@@ -230,6 +230,7 @@ impl CustomerService {
         let new =
             Tombstone { id, erased_at: now, by, reason, allowed, suppressed_at: None, kept, addresses, tokens, expiry };
         let complete = found.tombstone.clone().filter(|_| !found.is_pending && !found.response.found);
+        let has_moved = found.has_customer && !(found.current.is_empty() && found.profile.former_addresses.is_empty());
         let mut tombstone = match found.tombstone {
             Some(mut known) if known.allowed.is_none() => {
                 // An erasure without `suppress` has not kept the address that the id is.
@@ -238,7 +239,7 @@ impl CustomerService {
                 }
                 known
             }
-            Some(earlier) => combine_tombstones(earlier, new, found.has_customer),
+            Some(earlier) => combine_tombstones(earlier, new, has_moved),
             None => new,
         };
         if let Some(primary) = primary {
@@ -365,12 +366,12 @@ impl CustomerService {
 }
 
 /// The tombstone of a further erasure of an id. It includes the earlier one, because a backup from before that may
-/// still be restored.
-fn combine_tombstones(earlier: Tombstone, mut new: Tombstone, has_returned: bool) -> Tombstone {
+/// still be restored. The earlier last addresses remain so, unless the id `has_moved` to one since its return.
+fn combine_tombstones(earlier: Tombstone, mut new: Tombstone, has_moved: bool) -> Tombstone {
     new.erased_at = new.erased_at.max(saturating_add(earlier.erased_at, SignedDuration::from_millis(1)));
     for old in earlier.addresses {
         if new.addresses.len() < Tombstone::HASHES_MAX && new.addresses.iter().all(|known| known.key != old.key) {
-            new.addresses.push(HashedAddress { is_current: old.is_current && !has_returned, ..old });
+            new.addresses.push(HashedAddress { is_current: old.is_current && !has_moved, ..old });
         }
     }
     new.tokens.extend(earlier.tokens);

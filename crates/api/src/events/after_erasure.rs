@@ -2,12 +2,16 @@
 //! just after the erasure, and they must also apply if the person returns under another id. The same holds after the id
 //! was allowed again, for as long as it has no address.
 
+use baton_control::suppression::StatingCustomer;
 use baton_customer::{is_statement, opt_outs, opt_outs_in};
 use baton_model::address::LookupAddress;
-use baton_model::erasure::{RetainedOptOut, RetainedState};
+use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState};
+use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
+use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
+use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
 use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_rpc::status::RpcError;
@@ -46,12 +50,12 @@ impl LocalEvents {
     ) {
         for StatedOptOut { index, customer, opt_outs } in stated {
             let outcome = &mut outcomes[index];
-            let is_relevant = match outcome {
-                EventOutcome::Rejected { reason, .. } => reason.code == ReasonCode::Erased,
-                EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) => self.list.has_authors(),
-                _ => false,
+            let is_rejected = match outcome {
+                EventOutcome::Rejected { reason, .. } if reason.code == ReasonCode::Erased => true,
+                EventOutcome::Accepted(_) | EventOutcome::Duplicate(_) if self.list.has_authors() => false,
+                _ => continue,
             };
-            if is_relevant && Box::pin(self.add_to_list(served, &customer, opt_outs)).await.is_err() {
+            if Box::pin(self.add_to_list(served, &customer, opt_outs, is_rejected)).await.is_err() {
                 *outcome = NO_LEADER;
             }
         }
@@ -62,26 +66,30 @@ impl LocalEvents {
         served: &ServedShard,
         customer: &CustomerId,
         mut stated: RetainedState,
+        is_rejected: bool,
     ) -> Result<(), RpcError> {
         let id = self.list.hasher().map_err(ClusterError::from)?.erasure_id(customer);
-        let Some(tombstone) = served.read(move |records| erasures::tombstone(records, id)).await? else {
+        let Some(mut tombstone) = served.read(move |records| erasures::tombstone(records, id)).await? else {
             return Ok(());
         };
-        if tombstone.allowed.is_some() {
+        // A refusal from a browser, or from an id that has returned, is most likely a box that was never ticked.
+        if customer.is_visitor() || !is_rejected {
+            stated.denied.clear();
+        }
+        if !is_rejected {
             let id = customer.clone();
             let profile = served.read(move |records| profile_of(records, &id)).await?;
-            if LookupAddress::all_from_traits(&profile.traits).next().is_some() || !profile.former_addresses.is_empty()
-            {
+            if has_had_address(&profile) {
                 return Ok(());
             }
-            // The profile knows whether each opt-out still holds, and since when if the event is a repeated one.
-            let holding = opt_outs(&profile);
-            stated.denied = holding.denied.into_iter().filter(|(id, _)| stated.denied.contains_key(id)).collect();
-            stated.unsubscribed =
-                holding.unsubscribed.into_iter().filter(|(id, _)| stated.unsubscribed.contains_key(id)).collect();
-            if stated == RetainedState::default() {
-                return Ok(());
-            }
+            // The profile knows whether each unsubscribe still holds, and since when if the event is a repeated one.
+            let holding = opt_outs(&profile).unsubscribed.into_iter();
+            stated.unsubscribed = holding.filter(|(topic, _)| stated.unsubscribed.contains_key(topic)).collect();
+        } else if tombstone.last_addresses().next().is_none() {
+            tombstone.addresses.extend(self.address_in_id(customer).await?);
+        }
+        if stated == RetainedState::default() {
+            return Ok(());
         }
         if self.list.has_authors() {
             let listed = self.list.list_opt_outs_of_erased(customer, &tombstone, &stated).await;
@@ -94,4 +102,18 @@ impl LocalEvents {
         let opt_outs: Vec<_> = denied.chain(unsubscribed).map(opt_out).collect();
         Ok(self.list.add_after_erasure(tombstone, &opt_outs).await.map_err(ClusterError::from)?)
     }
+
+    /// Returns the keys of the address that an id is, if it is one. An opt-out under that id is about the address.
+    async fn address_in_id(&self, customer: &CustomerId) -> Result<Vec<HashedAddress>, ClusterError> {
+        let kind = |name| if name == "email" { ChannelKind::Email } else { ChannelKind::Sms };
+        let kind = StatingCustomer::address_in_id(customer).map(kind);
+        let Some(address) = kind.and_then(|kind| self.list.destination(kind, customer.as_str(), &Fields::new())) else {
+            return Ok(Vec::new());
+        };
+        Ok(self.list.read(move |records, hasher| hasher.hashed_addresses(records, &address, true)).await?)
+    }
+}
+
+fn has_had_address(profile: &Profile) -> bool {
+    LookupAddress::all_from_traits(&profile.traits).next().is_some() || !profile.former_addresses.is_empty()
 }

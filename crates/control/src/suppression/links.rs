@@ -93,7 +93,7 @@ impl ListHasher {
         for address in &mut tombstone.addresses {
             let record = rows::record(records, ListKey(address.key))?.unwrap_or_default();
             // An opt-out that arrives after the erasure is listed at the last addresses, without a link.
-            if address.is_current && tombstone.allowed.is_none() {
+            if address.is_current {
                 let listed = record.personal_entries().cloned().map(opt_out);
                 let later: Vec<_> = listed.filter(|it| !address.opt_outs.contains(it)).collect();
                 address.opt_outs.extend(later);
@@ -195,10 +195,8 @@ impl SuppressionList {
         let mut with_entries = Vec::new();
         for ExportedTombstone { tombstone, id_links: links, address_links, mut linked } in all {
             // The backup may have this erasure already, but not the opt-outs that came after it.
-            let last = tombstone.addresses.iter().filter(|it| it.is_current && tombstone.allowed.is_none());
-            linked.extend(
-                last.filter(|it| !it.opt_outs.is_empty()).map(|it| HashedAddress { is_current: false, ..it.clone() }),
-            );
+            let last = tombstone.addresses.iter().filter(|it| it.is_current && !it.opt_outs.is_empty());
+            linked.extend(last.map(|it| HashedAddress { is_current: false, ..it.clone() }));
             changes.extend(id_links(tombstone.id, links));
             changes
                 .extend(address_links.into_iter().map(|(key, links)| rows::address_links_change(ListKey(key), links)));
