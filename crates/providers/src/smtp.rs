@@ -65,6 +65,10 @@ const CONNECTION_WAIT_MAX: Duration = Duration::from_millis(200);
 /// could follow an opt-out, so the connection is kept for the next attempt, which checks again.
 const TRANSACTION_DELAY_MAX: Duration = Duration::from_secs(1);
 
+/// How many attempts of a message are held to [`TRANSACTION_DELAY_MAX`]. Later ones are so far apart that a relay closes
+/// the kept connection in between, so the message would never be sent.
+const PROMPT_ATTEMPTS_MAX: u32 = 3;
+
 /// The longest local part of a `return_path`. With `+` and a short reference, it has the 64 bytes that SMTP allows.
 pub const RETURN_PATH_USER_MAX: usize = 63 - reference::SHORT_DIGITS;
 
@@ -358,7 +362,8 @@ impl Provider for SmtpProvider {
                         waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
                         began_at: delivery.attempted_at,
                         waits_until: Instant::now() + CONNECTION_WAIT_MAX,
-                        expires_at: (delivery.category != Category::Transactional)
+                        expires_at: (delivery.category != Category::Transactional
+                            && delivery.attempt <= PROMPT_ATTEMPTS_MAX)
                             .then(|| Instant::now() + TRANSACTION_DELAY_MAX),
                     })
                     .await

@@ -227,14 +227,18 @@ async fn connection_is_reused_after_a_refusal() {
 }
 
 #[tokio::test]
-async fn a_relay_may_greet_slowly_but_only_a_transactional_email_waits_for_that() {
+async fn after_a_slow_greeting_a_marketing_email_goes_back_to_be_checked_again() {
     let address = relay(&["~220 hi", HELLO, "250 ok", "250 ok", "354 go", "~250 done"]).await;
-    let rows = [(Category::Transactional, &["accepted"][..]), (Category::Marketing, &["throttled", "accepted"])];
-    let rows = rows.map(|(category, outcomes)| async move {
+    let rows = [
+        (Category::Transactional, 1, &["accepted"][..]),
+        (Category::Marketing, 1, &["throttled", "accepted"]),
+        (Category::Marketing, PROMPT_ATTEMPTS_MAX + 1, &["accepted"]),
+    ];
+    let rows = rows.map(|(category, attempt, outcomes)| async move {
         let config = SmtpConfig { connect_timeout: SLOW / 2, timeout: SLOW * 40, ..config(address) };
         let provider = SmtpProvider::new(config).unwrap();
         for expected in outcomes {
-            let outcome = provider.deliver(DeliveryAttempt { category, ..testing::email(1, 1) }).await;
+            let outcome = provider.deliver(DeliveryAttempt { category, ..testing::email(1, attempt) }).await;
             assert_eq!(outcome.name(), *expected, "{category:?}: {outcome:?}");
         }
     });
