@@ -132,7 +132,7 @@ async fn a_derived_journey_that_was_edited_is_pulled_as_a_document() {
     let journey = checkout.run("baton get journey code").await;
     cluster.edit_in_console(&format!("{{kind: Template, id: code, text: Code}}\n---\n{journey}\nname: Codes")).await;
     has(&checkout.run("baton pull journeys").await, "Journey/code added");
-    has(&checkout.run("baton apply journeys").await, "nothing changed");
+    has(&checkout.run("baton apply journeys --prune\nbaton get journey code").await, "name: Codes");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -57,9 +57,9 @@ impl PullArgs {
         let copy = WorkingCopy::new(&paths, paths.read_with(&EXTENSIONS)?, self.copy.source.as_deref())?;
         let ours = copy.documents()?;
         let published = published_versions(connection).await?;
-        let edits = self.edits(connection, &copy, &ours, &published).await?;
         let parts: BTreeSet<_> =
             ours.values().flat_map(|it| short_forms::parts(&it.text)).map(|(name, _)| name).collect();
+        let edits = self.edits(connection, &copy, &ours, &parts, &published).await?;
         let mut conflicts = Vec::new();
         let mut pulled = Vec::new();
         for (name, unseen) in &edits {
@@ -99,9 +99,11 @@ impl PullArgs {
         connection: &ClusterConnection,
         copy: &WorkingCopy,
         ours: &BTreeMap<String, SourceText>,
+        parts: &BTreeSet<String>,
         published: &BTreeMap<String, u64>,
     ) -> Result<BTreeMap<String, pb::UnseenEdit>, CliError> {
         let named = self.take.iter().filter(|name| *name != CONFLICTS);
+        let named = named.chain(parts.iter().filter(|name| published.contains_key(*name)));
         let taken: Vec<_> = if ours.is_empty() { published.keys().collect() } else { named.collect() };
         let names = ours.keys().chain(taken.iter().copied()).cloned().collect();
         let mut edits = UnseenEdits::list(connection, copy, names).await?.by_name;
