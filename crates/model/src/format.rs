@@ -53,6 +53,8 @@ impl DataFormat {
     pub const NEWEST_TEMPLATES: Self = Self(11);
     /// A schedule reads a date that JavaScript wrote as midnight UTC as a day.
     pub const MIDNIGHT_DAYS: Self = Self(11);
+    /// A customer who states a time zone before their first entry gets a schedule's next occurrence in that zone.
+    pub const FIRST_OCCURRENCES: Self = Self(11);
     /// A late event changes a list, and so does the event `List Changed`. A digest can keep sums.
     pub const EXACT_LISTS: Self = Self(11);
     /// Documents can use short forms, shared values and aliases of events.

@@ -16,6 +16,7 @@ use baton_journey::due_date::DueDate;
 use baton_journey::journey::{EntryTrigger, Journey};
 use baton_journey::schedule::ScheduleKind;
 use baton_journey::timetable::{LATE_MAX, TimetableEntry};
+use baton_model::format::DataFormat;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::time::saturating_add;
 use jiff::Timestamp;
@@ -186,6 +187,11 @@ pub(crate) fn on_zone_change(turn: &mut Turn<'_>) {
     for (id, stored_due) in &known.scheduled_entries {
         let Some(journey) = current.journeys.get(id) else { continue };
         match known.served.get(id) {
+            // Before the first entry there is nothing to repeat, so the earlier zone must not hide an occurrence.
+            Some(served) if turn.supports(DataFormat::FIRST_OCCURRENCES) && !known.runs.contains_journey(id) => {
+                let served = turn.zone_for(journey).to_datetime(turn.at).min(*served);
+                scheduled.set_next(journey, served, next_occurrence(turn, journey, served, Timestamp::MIN));
+            }
             Some(served) => scheduled.set_due(journey, next_occurrence(turn, journey, *served, Timestamp::MIN)),
             // Layout version 1 of the enrolments has no progress, so the schedule counts from now.
             None if journey.entry.schedule.is_some() && *stored_due > turn.due => {
