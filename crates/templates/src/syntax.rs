@@ -15,4 +15,5 @@ pub(crate) mod parser;
 pub(crate) mod pieces;
 pub(crate) mod tag;
 pub(crate) mod tokens;
+mod utc_labels;
 pub(crate) mod walk;

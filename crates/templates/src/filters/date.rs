@@ -8,7 +8,7 @@ use baton_model::time;
 use jiff::civil::{DateTime, Time};
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::fmt::{rfc2822, temporal};
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ZonedDateTime};
 
 use super::{FilterInput, FilterResult};
@@ -37,7 +37,7 @@ pub(super) fn output_zone(input: &FilterInput<'_>, format: &str) -> Result<TimeZ
             .ok_or_else(|| format!("unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`"));
     }
     let text = input.value.to_text();
-    let is_day = !input.prints_times && !prints_time(format) && time::javascript_day(&text).is_some();
+    let is_day = !input.prints_times && !prints_time(format) && is_midnight_utc(&text, input);
     if is_day || names_utc(format) {
         return Ok(TimeZone::UTC);
     }
@@ -45,6 +45,20 @@ pub(super) fn output_zone(input: &FilterInput<'_>, format: &str) -> Result<TimeZ
     let known = time::zone(&input.message_field("timezone")).filter(|zone| zone.iana_name() != Some("UTC"));
     let written = || Some(temporal::Pieces::parse(text.trim()).ok()?.to_numeric_offset()?.to_time_zone());
     Ok(known.or_else(written).unwrap_or(TimeZone::UTC))
+}
+
+/// Whether a value is midnight UTC, which is how most languages write a day without a time. The time of sending is no
+/// such day, and neither is a Unix time that may have been computed from it.
+fn is_midnight_utc(text: &str, input: &FilterInput<'_>) -> bool {
+    const DAY_SECONDS: i64 = 24 * 60 * 60;
+    let now = input.now.map(LiquidValue::to_text);
+    let Ok(seconds) = text.trim().parse::<i64>() else {
+        let Ok(pieces) = temporal::Pieces::parse(text.trim()) else { return false };
+        let is_utc = pieces.to_numeric_offset().is_some_and(Offset::is_zero);
+        return is_utc && pieces.time() == Some(Time::midnight()) && now.as_deref() != Some(text);
+    };
+    let now = now.and_then(|now| now.parse::<Timestamp>().ok());
+    seconds % DAY_SECONDS == 0 && now.is_none_or(|now| now.as_second() % DAY_SECONDS != 0)
 }
 
 /// Whether a format has a directive with one of these letters.

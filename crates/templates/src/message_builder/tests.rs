@@ -61,6 +61,36 @@ fn render_email(set: &TemplateSet, request: &RenderRequest) -> Result<EmailMessa
 }
 
 #[test]
+fn a_time_that_is_labelled_as_utc_is_in_utc() {
+    for (text, expected) in [
+        ("{{ customer.at | date: '%Y%m%d' }}T{{ customer.at | date: '%H%M%S' }}Z", "20260312T030000Z"),
+        ("{{ customer.at | date: '%-d %H:%M' }} (UTC)", "12 03:00 (UTC)"),
+        ("{{ customer.at | date: '%-d' }} at {{ customer.at | date: '%R' }}</b> GMT.", "12 at 03:00</b> GMT."),
+        ("{{ customer.at | date: '%T' | append: 'Z' }}", "03:00:00Z"),
+        ("{{ customer.at | local_date: '%-d %R' }} ({{ customer.at | date: '%R' }} UTC)", "11 20:00 (03:00 UTC)"),
+        ("{{ customer.at | date: '%-d %R' }} ({{ customer.at | date: '%R' }} UTC)", "11 20:00 (03:00 UTC)"),
+        ("{{ customer.at | date: '%R' }} UTC-7", "20:00 UTC-7"),
+        ("{{ customer.at | date: '%-d %H:%M' }} Zoom", "11 20:00 Zoom"),
+        ("{{ customer.at | date: '%H:%M' }}, {{ customer.at | date: '%H:%M', 'UTC' }} UTC", "20:00, 03:00 UTC"),
+    ] {
+        let set = compile([template("hello", texts("", "", "Hello", text), &[])]);
+        let mut request = request(&[("at", "2026-03-12T03:00:00Z")], None);
+        request.variables.message.insert("timezone".to_owned(), "America/Los_Angeles".into());
+        assert_eq!(render_email(&set, &request).unwrap().text.as_deref(), Some(expected));
+    }
+}
+
+#[test]
+fn the_time_of_sending_is_no_day_even_at_midnight_utc() {
+    let text = "{{ now | date: '%-d' }} {{ 'now' | date: '%s' | plus: 86400 | date: '%-d' }}";
+    let set = compile([template("hello", texts("", "", "Hello", text), &[])]);
+    let mut request = request(&[], None);
+    let message = [("timezone", "America/New_York"), ("time", "2026-03-12T00:00:00Z")];
+    request.variables.message.extend(message.map(|(name, text)| (name.to_owned(), text.into())));
+    assert_eq!(render_email(&set, &request).unwrap().text.as_deref(), Some("11 12"));
+}
+
+#[test]
 fn values_cannot_inject_mailboxes_or_headers() {
     let check = |name: &str, case: &str, expected: Result<[Option<&str>; 2], &str>| {
         let reply_to = "{% if customer.case %}case-{{ customer.case }}@shop.example{% endif %}";

@@ -107,7 +107,8 @@ pub(crate) struct RenderTag {
 pub(crate) struct IsEach(pub(crate) bool);
 
 impl LiquidBody {
-    pub(crate) fn new(nodes: Vec<LiquidNode>) -> Self {
+    pub(crate) fn new(mut nodes: Vec<LiquidNode>) -> Self {
+        super::utc_labels::apply(&mut nodes);
         let is_blank = nodes.iter().all(LiquidNode::is_blank);
         Self { nodes, is_blank }
     }
