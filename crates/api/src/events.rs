@@ -96,7 +96,7 @@ impl EventIngester for LocalEvents {
             if format >= DataFormat::NO_LOST_OPT_OUTS {
                 baton_customer::correct_spelling(&mut event.event, &library.current().taxonomy);
             }
-            library.current().aliases.apply(&mut event.event);
+            library.current().taxonomy.aliases.apply(&mut event.event);
             if [MESSAGE_RECEIVED, UNVERIFIED_MESSAGE_RECEIVED].contains(&event.event.name.as_str()) {
                 self.hide_links(&mut event.event);
             }

@@ -153,7 +153,7 @@ impl Turn<'_> {
     /// Whether an event has the name that a pattern looks for, or an alias of it.
     #[inline]
     pub fn is_named_by(&self, event: &StoredEvent, pattern: &EventPattern) -> bool {
-        self.current.aliases.are_same(&pattern.event, &event.name)
+        self.current.taxonomy.aliases.are_same(&pattern.event, &event.name)
     }
 
     /// Returns the journey in the enrolment's version, or `None` if that is no longer available.

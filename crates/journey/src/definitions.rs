@@ -18,7 +18,6 @@ use baton_rules::EventSelectors;
 use jiff::tz::TimeZone;
 
 use crate::affected_customers::AffectedCustomers;
-use crate::aliases::EventAliases;
 use crate::broadcast::BroadcastIntervention;
 use crate::catalog::Catalog;
 use crate::classifier::ClassifierDefinition;
@@ -47,8 +46,6 @@ pub struct Definitions {
     pub names: BTreeMap<(DocumentKind, String), String>,
     /// The documents that [short forms](crate::short_forms) stand for, each with the one that has its short form.
     pub owners: BTreeMap<DocumentKey, DocumentKey>,
-    /// The new names of renamed events.
-    pub aliases: Arc<EventAliases>,
     /// The text that is inserted into other documents, by name.
     pub(crate) values: Option<Arc<BTreeMap<String, String>>>,
     /// The purposes that topics name.
@@ -150,7 +147,6 @@ impl Definitions {
             documents: BTreeSet::new(),
             names: BTreeMap::new(),
             owners: BTreeMap::new(),
-            aliases: Arc::default(),
             values: None,
             topic_purposes: BTreeMap::new(),
             journeys: BTreeMap::new(),
@@ -185,9 +181,10 @@ impl Definitions {
     /// their enrolments, or change their segments.
     pub fn affected_since(&self, before: &Self) -> AffectedCustomers {
         let known = |segment: &Arc<Segment>| before.segments.iter().any(|known| known.digest == segment.digest);
-        // A topic's default subscription affects the segment rules that read the topic.
-        let topics = !self.segments.is_empty() && self.taxonomy.topics != before.taxonomy.topics;
-        let segments = topics || self.segments.len() != before.segments.len() || !self.segments.iter().all(known);
+        // A topic's default subscription affects the rules that read the topic, and an alias those that count its event.
+        let names = (!self.segments.is_empty() && self.taxonomy.topics != before.taxonomy.topics)
+            || self.taxonomy.aliases != before.taxonomy.aliases;
+        let segments = names || self.segments.len() != before.segments.len() || !self.segments.iter().all(known);
         let reads_taxonomy = |journey: &Arc<Journey>| {
             let reads = journey.entry.schedule.as_ref().map(|schedule| &schedule.candidates.reads);
             reads.is_some_and(|reads| reads.subscriptions || reads.addresses || reads.consents)
@@ -315,7 +312,7 @@ impl Definitions {
             DocumentKind::Revenue => self.revenue = None,
             DocumentKind::Brand => self.brand = Arc::default(),
             DocumentKind::Sync => drop(self.syncs.remove(id)),
-            DocumentKind::EventAliases => self.aliases = Arc::default(),
+            DocumentKind::EventAliases => self.taxonomy.aliases.0.clear(),
             DocumentKind::Values => self.values = None,
             DocumentKind::Fit => drop(self.fits.remove(id)),
         }

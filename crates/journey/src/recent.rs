@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::aliases::EventAliases;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, EventName, ItemId};
@@ -55,6 +56,7 @@ impl RecentItems {
     pub fn select<'e>(
         &self,
         events: impl Iterator<Item = &'e StoredEvent>,
+        aliases: &EventAliases,
         now: Timestamp,
         mut accepts: impl FnMut(&StoredEvent) -> bool,
     ) -> Vec<String> {
@@ -63,9 +65,9 @@ impl RecentItems {
         let mut mentions = Mentions::default();
         for event in events {
             if event.occurred_at > start {
-                if let Some((_, path)) = self.except.as_ref().filter(|(name, _)| *name == event.name) {
+                if let Some((_, path)) = self.except.as_ref().filter(|(name, _)| aliases.are_same(name, &event.name)) {
                     mentions.add(event, path, false);
-                } else if event.name == self.source.0 && accepts(event) {
+                } else if aliases.are_same(&self.source.0, &event.name) && accepts(event) {
                     mentions.add(event, &self.source.1, true);
                 }
             }

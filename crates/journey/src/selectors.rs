@@ -20,7 +20,7 @@ pub(crate) fn collect(set: &Definitions, omitted: &BTreeSet<&JourneyId>) -> Even
     let events = set.measures.values().flat_map(|measure| measure.events()).chain(orders);
     let measures = events.filter_map(|events| events.filter.as_ref());
 
-    let mut selectors = EventSelectors::default();
+    let mut selectors = EventSelectors::new(&set.taxonomy.aliases);
     for rule in segments.chain(measures).chain(set.policies.values().flat_map(baton_governance::Policy::rules)) {
         selectors.add(rule);
     }

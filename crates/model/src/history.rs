@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use crate::aliases::EventAliases;
 use crate::event::{EventKind, EventOrigin};
 use crate::small_map::SmallMap;
 use crate::text_id::{EventName, MessageId};
@@ -120,18 +121,38 @@ impl EventHistory {
 
     /// Returns the events of that name that happened in `(after, until]`, oldest first; `after = None` is the beginning
     /// of time.
-    pub fn named_within(
-        &self,
+    pub fn named_within<'h>(
+        &'h self,
         name: &EventName,
         after: Option<Timestamp>,
         until: Timestamp,
-    ) -> impl DoubleEndedIterator<Item = &Arc<StoredEvent>> {
+    ) -> impl DoubleEndedIterator<Item = &'h Arc<StoredEvent>> + use<'h> {
         let events = self.by_name.get(name);
         events.into_iter().flat_map(move |events| {
             let from = after.map_or(0, |after| events.partition_point(|event| event.occurred_at <= after));
             let newer = events.back().is_some_and(|newest| newest.occurred_at > until);
             let to = if newer { events.partition_point(|event| event.occurred_at <= until) } else { events.len() };
             events.range(from..to.max(from))
+        })
+    }
+
+    /// Like [`Self::named_within`] for all names of one event, newest first.
+    pub fn newest_first<'h>(
+        &'h self,
+        name: &EventName,
+        aliases: &EventAliases,
+        after: Option<Timestamp>,
+        until: Timestamp,
+    ) -> impl Iterator<Item = &'h Arc<StoredEvent>> + use<'h> {
+        let within = |name| self.named_within(name, after, until).rev().peekable();
+        let mut names = aliases.names(name);
+        let mut stored = within(names.next().unwrap_or(name));
+        // These arrived before their alias was published, so there are usually none.
+        let mut early: Vec<_> = names.flat_map(within).collect();
+        early.sort_unstable_by_key(|event| sort_key(event));
+        std::iter::from_fn(move || {
+            let newest_early = early.last().map(|event| sort_key(event));
+            stored.next_if(|event| Some(sort_key(event)) > newest_early).or_else(|| early.pop())
         })
     }
 

@@ -9,6 +9,7 @@
 
 pub mod access;
 pub mod address;
+pub mod aliases;
 pub mod attempt_summary;
 pub mod audit;
 pub mod authorship;

@@ -7,12 +7,13 @@ use std::sync::LazyLock;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::aliases::EventAliases;
 use crate::money::Money;
 use crate::profile::{ALL_TOPICS, Profile, Subscription};
 use crate::text_id::{ChannelId, PurposeId, TopicId};
 use crate::value::Value;
 
-/// The topics, purposes and channels of one version of the published documents.
+/// The topics, purposes, channels and aliases of one version of the published documents.
 ///
 /// The change feed uses the `Debug` output as a fingerprint, so renaming a type or field in it looks like an edit.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -23,6 +24,8 @@ pub struct Taxonomy {
     pub purposes: BTreeMap<PurposeId, Purpose>,
     /// Channels.
     pub channels: BTreeMap<ChannelId, Channel>,
+    /// The new names of renamed events.
+    pub aliases: EventAliases,
 }
 
 /// A subject that customers subscribe to.

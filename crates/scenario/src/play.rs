@@ -195,7 +195,7 @@ impl<'s> ScenarioRunner<'s> {
             "event" => {
                 let mut event = event::parse(line, EventKind::Track, self.at, &self.zone)?;
                 baton_customer::correct_spelling(&mut event, &self.shard.library.current().taxonomy);
-                self.shard.library.current().aliases.apply(&mut event);
+                self.shard.library.current().taxonomy.aliases.apply(&mut event);
                 CustomerCommand::Ingest(Box::new(event))
             }
             "identify" => {

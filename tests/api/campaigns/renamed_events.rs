@@ -47,18 +47,56 @@ async fn history_and_pinned_enrolments_see_the_new_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rename_offers_the_alias_which_still_helps_when_it_comes_later() {
     let shop = shop().await;
-    shop.caller.run("event send ada Cart").await;
+    // Cy orders before the alias exists.
+    for id in ["ada", "cy"] {
+        shop.caller.run(&format!("event send {id} Cart")).await;
+    }
     let warnings = shop.apply(&documents("Placed")).await;
     assert!(message(&warnings, "event_renamed").contains(ALIAS), "{warnings:?}");
     shop.caller.run("event send bob Cart").await;
     accepted(shop.node.connection(), vec![track("cy", "order-1", "Placed", &json!({}))]).await;
 
-    let warnings = shop.apply(ALIAS).await;
-    assert!(message(&warnings, "event_renamed").contains("already arrived as `Placed`"), "{warnings:?}");
+    shop.apply(ALIAS).await;
     for id in ["ada", "bob"] {
         shop.caller.run(&format!("event send {id} Placed")).await;
     }
     let retried = shop.caller.run("event send cy Placed --message-id order-1").await;
     assert!(retried.contains("duplicate"), "{retried}");
     assert_eq!(shop.sent_by("02T15:00").await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rules_of_every_version_count_both_names_after_a_late_alias() {
+    let mut shop = CampaignFixture::start().await;
+    let discount = |order: &str| {
+        format!(
+            "{{kind: Journey, id: discount, category: service, entry: {{event: Cart}}, steps: [
+               {{id: wait, delay: {{for: 4h}}}},
+               {{id: check, branch: {{cases: [{{when: {{did: {{event: {order}}}}}, then: done}}], else: send}}}},
+               {{id: send, message: {{channel: email, template: {{subject: S, text: Discount}}}}}},
+               {{id: done, exit: completed}}]}}"
+        )
+    };
+    // Each customer enters under one version. They order before the alias, after it, or never.
+    let send = async |shop: &CampaignFixture, id: &str, event: &str| {
+        accepted(shop.node.connection(), vec![track(id, event, event, &json!({}))]).await;
+    };
+    let versions = [("old", discount("Completed")), ("new", discount("Placed")), ("alias", ALIAS.to_owned())];
+    for (version, documents) in &versions {
+        if *version == "alias" {
+            for version in ["old", "new", "alias"] {
+                send(&shop, &format!("{version}-before"), "Placed").await;
+            }
+        }
+        shop.apply(documents).await;
+        for id in ["before", "after", "never"].map(|when| format!("{version}-{when}")) {
+            shop.join(&id, json!({})).await;
+            send(&shop, &id, "Cart").await;
+        }
+    }
+    shop.crash().await;
+    for (version, _) in &versions {
+        send(&shop, &format!("{version}-after"), "Placed").await;
+    }
+    assert_eq!(shop.sent_by("02T15:00").await, ["alias-never Discount", "new-never Discount", "old-never Discount"]);
 }

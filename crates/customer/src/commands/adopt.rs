@@ -6,7 +6,7 @@ use baton_model::reason::ReasonCode;
 use jiff::Timestamp;
 
 use crate::phases::exits::{self, EnrolmentExit};
-use crate::phases::{fire_timers, migration, pass, scheduled_entries, segments, withdrawal};
+use crate::phases::{fire_timers, migration, missed_events, pass, scheduled_entries, segments, withdrawal};
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
 use crate::{CommandResponse, CustomerHead, Enrolment, HistoryInput, WaitState};
@@ -43,6 +43,9 @@ pub(super) fn adopt_current_version(turn: &mut Turn<'_>) {
     }
     let withdrawn = withdrawal::withdraw_entries(turn);
     scheduled_entries::adopt(turn, before.as_ref().filter(|_| !is_new));
+    if let Some(before) = &before {
+        missed_events::apply_renamed(turn, before);
+    }
     migration::migrate_enrolments(turn, previous, &withdrawn);
     // This comes last, so that the exits of these enrolments are checked with the current input before their steps run.
     retry_faulted(turn);

@@ -54,7 +54,7 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
     if !is_backfill && (!timing.historical || !stored.is_unsigned()) {
         crate::conversation::receive(turn, &stored);
     }
-    turn.changed_facts.events.push(stored.name.clone());
+    turn.changed_facts.events.extend(turn.current.taxonomy.aliases.names(&stored.name).cloned());
     if timing.historical {
         pass::react_to_historical(turn);
         measures::observe(turn, &stored);
@@ -115,7 +115,7 @@ pub(crate) fn ingest_emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<Store
         HistoryInput::Emitted { event: Arc::clone(&stored) },
     );
     turn.log.insert(Arc::clone(&stored));
-    turn.changed_facts.events.push(stored.name.clone());
+    turn.changed_facts.events.extend(turn.current.taxonomy.aliases.names(&stored.name).cloned());
     stored
 }
 
@@ -146,7 +146,7 @@ pub(super) fn check_new(turn: &Turn<'_>, event: &Event) -> Result<(), AbortReaso
 fn is_same_occurrence(turn: &Turn<'_>, known: &StoredEvent, event: &Event) -> bool {
     let is_same =
         |name| is_spelt_alike(known.properties.text(name).unwrap_or(""), event.properties.text(name).unwrap_or(""));
-    is_spelt_alike(turn.current.aliases.resolve(known.name.as_str()), event.name.as_str())
+    is_spelt_alike(turn.current.taxonomy.aliases.resolve(known.name.as_str()), event.name.as_str())
         && (!profile::is_statement(event) || ["status", "topic", "purpose"].into_iter().all(is_same))
 }
 
@@ -220,9 +220,12 @@ fn update_profile(
         let profile = after.get_or_insert_with(|| Profile::clone(&turn.state.profile));
         profile::lists::apply_event(profile, event, timing.occurred_at).map_err(AbortReason::Rejected)?;
     }
-    let Some(profile) = after else {
+    let Some(mut profile) = after else {
         return Ok(());
     };
+    if turn.supports(DataFormat::EXACT_LISTS) && event.client_timestamp.is_none() && !is_unsigned(event) {
+        profile::lists::note_undated_trait(&mut profile, event, timing.occurred_at);
+    }
     // A full profile must not prevent an opt-out, so such an event is accepted without its traits.
     if !profile::fits(&turn.state.profile, &profile) {
         if record_opt_out(turn, event, timing)? {

@@ -54,6 +54,13 @@ pub(crate) fn apply_event(profile: &mut Profile, event: &Event, at: Timestamp) -
     change.apply(profile, DataFormat::EXACT_LISTS).map_err(|why| invalid_property("list", why.to_string()))
 }
 
+/// Records the time of an event without a timestamp that sets all lists, so that no earlier change undoes it.
+pub(crate) fn note_undated_trait(profile: &mut Profile, event: &Event, at: Timestamp) {
+    if event.kind != EventKind::Group && event.traits.contains_key(LISTS_TRAIT) {
+        parts::touch(profile, LISTS_TRAIT, [parts::WHOLE], saturating_add(at, -CLOCK_SKEW_MAX));
+    }
+}
+
 impl ListChange {
     /// Changes the profile, unless a later change of the same list has overtaken this one.
     pub fn apply(&self, profile: &mut Profile, format: DataFormat) -> Result<(), NotAList> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use baton_model::erasure::ErasureId;
 use baton_model::feed::{FeedCursor, FeedCursorError, PartitionCursor};
+use baton_model::taxonomy::Taxonomy;
 use baton_ports::errors::ClusterError;
 use baton_rpc::request::RequestError;
 use baton_rpc::status::RpcError;
@@ -92,11 +93,11 @@ impl ChangeFeed {
         } else {
             continued?
         };
-        let rules = format!(
-            "{:?} {:?}",
-            self.customers.definitions.newest().current().taxonomy,
-            self.customers.settings().default_country
-        );
+        let library = self.customers.definitions.newest();
+        let Taxonomy { topics, purposes, channels, .. } = &library.current().taxonomy;
+        let country = &self.customers.settings().default_country;
+        let rules =
+            format!("Taxonomy {{ topics: {topics:?}, purposes: {purposes:?}, channels: {channels:?} }} {country:?}");
         Ok(pb::ListChangedResponse {
             cursor: self.encrypt(&cursor)?,
             restarted,

@@ -6,32 +6,34 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_rules::ReferenceTarget;
 
 use crate::definitions::Definitions;
-use crate::document::{Document, DocumentKind, ONLY_ID};
+use crate::document::{Document, ONLY_ID};
 use crate::error::DocumentError;
 use crate::references::DocumentKey;
 use crate::text::path::DocumentPath;
 
-/// Returns the events that a document of `set` names, each with its field.
-fn named_events<'s>(
-    set: &'s Definitions,
-    name: &DocumentKey,
-) -> impl Iterator<Item = (&'s DocumentPath, &'s str)> + use<'s> {
-    set.references.for_document(name).iter().filter_map(|(location, referent)| match referent {
-        ReferenceTarget::Event(event) => Some((&location.path, event.as_str())),
-        _ => None,
-    })
+impl Definitions {
+    /// Returns the events that a document names, each with its field.
+    pub fn named_events<'s>(
+        &'s self,
+        name: &DocumentKey,
+    ) -> impl Iterator<Item = (&'s DocumentPath, &'s str)> + use<'s> {
+        self.references.for_document(name).iter().filter_map(|(location, referent)| match referent {
+            ReferenceTarget::Event(event) => Some((&location.path, event.as_str())),
+            _ => None,
+        })
+    }
 }
 
 fn is_named(set: &Definitions, event: &str) -> bool {
-    set.documents.iter().any(|name| named_events(set, name).any(|(_, named)| named == event))
+    set.documents.iter().any(|name| set.named_events(name).any(|(_, named)| named == event))
 }
 
 /// Returns a warning for each event that the enrolments of a journey in `before` wait for, and that seems to have been
 /// renamed in `next`. The warnings apply only if there are such enrolments.
 pub fn unnamed_event_warnings(journey: &Document, before: &Definitions, next: &Definitions) -> Vec<DocumentError> {
     let name = journey.name();
-    let old = || named_events(before, &name).map(|(path, event)| (path, next.aliases.resolve(event)));
-    let new: BTreeSet<_> = named_events(next, &name).map(|(_, event)| event).collect();
+    let old = || before.named_events(&name).map(|(path, event)| (path, next.taxonomy.aliases.resolve(event)));
+    let new: BTreeSet<_> = next.named_events(&name).map(|(_, event)| event).collect();
     let added: Vec<_> = new.iter().filter(|event| old().all(|(_, known)| known != **event)).collect();
     let has_new_event = added.iter().any(|event| !is_named(before, event));
 
@@ -47,21 +49,4 @@ pub fn unnamed_event_warnings(journey: &Document, before: &Definitions, next: &D
         journey.diagnostic(DiagnosticCode::EventRenamed, &DocumentPath::root(), message)
     };
     awaited.into_iter().filter(|event| has_new_event || !is_named(next, event)).map(warning).collect()
-}
-
-/// Returns a warning for each new alias that the documents of `before` have used as the name of an event.
-pub fn late_alias_warnings(changed: &Document, before: &Definitions, next: &Definitions) -> Vec<DocumentError> {
-    let aliases = next.aliases.iter().filter(|_| changed.kind == DocumentKind::EventAliases);
-    let late = aliases.filter(|(alias, _)| is_named(before, alias.as_str()));
-    late.map(|(alias, stored)| {
-        let message = format!(
-            "events that have already arrived as `{alias}` keep that name, so rules about `{stored}` do not count them"
-        );
-        changed.diagnostic(
-            DiagnosticCode::EventRenamed,
-            &DocumentPath::root().field("aliases").field(alias.as_str()),
-            message,
-        )
-    })
-    .collect()
 }

@@ -8,12 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use baton_model::aliases::EventAliases;
 use baton_model::format::DataFormat;
 use baton_rules::ReferenceTarget;
 
 use super::reporter;
 use super::template::is_variable_name;
-use crate::aliases::EventAliases;
 use crate::definitions::Definitions;
 use crate::document::event_aliases::{ALIASES_MAX, EventAliasesDocument};
 use crate::document::values::{VALUE_BYTES_MAX, VALUES_MAX, ValuesDocument};
@@ -43,13 +43,13 @@ pub(super) fn apply<'d>(
     for document in documents {
         match &document.body {
             DocumentBody::Values(body) => set.values = Some(Arc::new(values(body, &mut only_one(document, errors)))),
-            DocumentBody::EventAliases(body) => set.aliases = Arc::new(aliases(body, &mut only_one(document, errors))),
+            DocumentBody::EventAliases(body) => set.taxonomy.aliases = aliases(body, &mut only_one(document, errors)),
             _ => {}
         }
     }
     let mut applied = Cow::Borrowed(documents);
     for (index, document) in documents.iter().enumerate() {
-        let is_unaffected = set.aliases.0.is_empty() && !document.source.text.contains(PLACEHOLDER_PREFIX);
+        let is_unaffected = set.taxonomy.aliases.0.is_empty() && !document.source.text.contains(PLACEHOLDER_PREFIX);
         if is_unaffected
             || matches!(document.kind, DocumentKind::Values | DocumentKind::EventAliases | DocumentKind::Fit)
         {
@@ -150,7 +150,8 @@ impl Substitution<'_> {
                 self.resolve_aliases(text, place);
             }
             YamlValue::List(items) => {
-                let has_alias = items.iter().filter_map(YamlNode::as_str).any(|it| self.set.aliases.0.contains_key(it));
+                let has_alias =
+                    items.iter().filter_map(YamlNode::as_str).any(|it| self.set.taxonomy.aliases.0.contains_key(it));
                 for (index, item) in items.iter_mut().enumerate() {
                     self.visit(item, &path.item(index), place);
                 }
@@ -202,14 +203,14 @@ impl Substitution<'_> {
     }
 
     fn resolve_aliases(&self, text: &mut String, place: Place) {
-        let aliases = &self.set.aliases;
+        let aliases = &self.set.taxonomy.aliases;
         if place == Place::EventName
             && let Some(stored) = aliases.0.get(text.as_str())
         {
             *text = stored.to_string();
         } else if text.contains("event.name") {
             // An expression or a Liquid condition compares the name with a literal.
-            for ((alias, stored), quote) in aliases.iter().flat_map(|pair| [(pair, '\''), (pair, '"')]) {
+            for ((alias, stored), quote) in aliases.0.iter().flat_map(|pair| [(pair, '\''), (pair, '"')]) {
                 let other = if stored.as_str().contains(quote) { if quote == '"' { '\'' } else { '"' } } else { quote };
                 *text = text.replace(&format!("{quote}{alias}{quote}"), &format!("{other}{stored}{other}"));
             }

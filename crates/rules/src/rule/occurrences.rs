@@ -173,7 +173,7 @@ impl<'f> RuleEvaluator<'_, 'f> {
             return;
         };
         let mut past = 0;
-        for event in history.named_within(name, reach.after, reach.until).rev() {
+        for event in history.newest_first(name, &self.facts.taxonomy.aliases, reach.after, reach.until) {
             if past == reach.newest || !self.budget.charge(1) {
                 break;
             }
@@ -214,8 +214,8 @@ impl<'f> RuleEvaluator<'_, 'f> {
             let newest = refused.or_else(|| track.within(after, until).next().map(|(_, known)| known));
             newest.and_then(|known| Some((as_event(selector, known, &mut event)?, SelectedEvent::Match(known, true))))
         } else {
-            let named = self.facts.history.events().named_within(name, after, until);
-            let newest = named.rev().find(|event| selector.sees(event, self.facts.customer));
+            let mut named = self.facts.history.events().newest_first(name, &self.facts.taxonomy.aliases, after, until);
+            let newest = named.find(|event| selector.sees(event, self.facts.customer));
             newest.map(|event| (&**event, SelectedEvent::Event(event)))
         };
         let Some((newest, occurrence)) = newest else { return };

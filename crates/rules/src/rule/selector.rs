@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use baton_model::aliases::EventAliases;
 use baton_model::history::StoredEvent;
 use baton_model::text_id::{CustomerId, EventName, JourneyId};
 use baton_model::value::EncodedFields;
@@ -119,9 +120,20 @@ pub struct EventSelectors {
     all_events: Vec<Arc<EventSelector>>,
     /// The keys that each journey reads.
     by_journey: BTreeMap<JourneyId, BTreeSet<u64>>,
+    /// Identifies the aliases of events, if there are any. Tracks that were built under others are built again.
+    pub(super) aliases_key: Option<u64>,
 }
 
 impl EventSelectors {
+    /// Creates an empty set for rules that are evaluated under these aliases.
+    pub fn new(aliases: &EventAliases) -> Self {
+        let mut text = String::new();
+        for name in aliases.0.iter().flat_map(<[_; 2]>::from) {
+            append_key_part(&mut text, name.as_str());
+        }
+        Self { aliases_key: (!text.is_empty()).then(|| xxhash_rust::xxh3::xxh3_64(text.as_bytes())), ..Self::default() }
+    }
+
     /// Adds what a rule reads.
     pub fn add(&mut self, rule: &Rule) {
         rule.condition.walk(&mut |condition| match condition {
@@ -165,8 +177,12 @@ impl EventSelectors {
     }
 
     /// The selectors that an event of that name concerns.
-    pub(super) fn for_event(&self, name: &EventName) -> impl Iterator<Item = &Arc<EventSelector>> {
-        self.by_event.get(name).into_iter().flatten().chain(&self.all_events)
+    pub(super) fn for_event<'s>(
+        &'s self,
+        name: &'s EventName,
+        aliases: &'s EventAliases,
+    ) -> impl Iterator<Item = &'s Arc<EventSelector>> {
+        aliases.names(name).filter_map(|name| self.by_event.get(name)).flatten().chain(&self.all_events)
     }
 }
 

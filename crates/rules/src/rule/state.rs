@@ -61,7 +61,7 @@ pub struct StoredRuleState {
     pub through: InputNumber,
     /// The tracks differ from those on disk.
     pub is_unsaved: bool,
-    /// The keys of the selectors that no event has affected yet.
+    /// The keys of the selectors that no event has affected yet, and that of the aliases of events if there are any.
     pub untouched: Vec<u64>,
     /// The other tracks, by key.
     pub tracks: Vec<(u64, Arc<EventTrack>)>,
@@ -113,7 +113,8 @@ impl RuleState {
     /// The form in which it is stored.
     pub fn stored(&self) -> StoredRuleState {
         let all = self.0.borrow();
-        let untouched = all.keys().into_iter().filter(|key| !all.by_key.contains_key(key)).collect();
+        let untouched = all.keys().into_iter().filter(|key| !all.by_key.contains_key(key));
+        let untouched = untouched.chain(all.aliases_key()).collect();
         let known = all.by_key.iter().filter(|(_, track)| !track.is_unknown());
         let tracks = known.map(|(key, track)| (*key, Arc::clone(track))).collect();
         StoredRuleState { through: all.through, is_unsaved: all.is_unsaved, untouched, tracks }
@@ -216,6 +217,10 @@ impl Tracks {
         wanted.chain(&self.restored).chain(self.by_key.keys()).copied().collect()
     }
 
+    fn aliases_key(&self) -> Option<u64> {
+        self.current.as_ref()?.aliases_key
+    }
+
     /// Whether no track accounts for any event.
     fn covers_no_events(&self) -> bool {
         let wanted = self.current.as_ref().map_or(0, |current| current.by_key.len()) + self.pinned.by_key.len();
@@ -227,7 +232,9 @@ impl Tracks {
     }
 
     fn adopt(&mut self, current: &Arc<EventSelectors>, pinned: &[(&EventSelectors, &JourneyId)], is_short: bool) {
-        let known = self.keys();
+        let mut known = self.keys();
+        known.extend(self.aliases_key());
+        let has_new_aliases = current.aliases_key.is_some_and(|key| !known.remove(&key));
         self.current = Some(Arc::clone(current));
         self.pinned = EventSelectors::default();
         self.restored = Vec::new();
@@ -242,7 +249,10 @@ impl Tracks {
                 self.is_urgent = true;
             }
         }
-        let mut new = current.by_key.keys().filter(|key| !known.contains(key)).peekable();
+        let outdated = self.pinned.by_key.keys().filter(|_| has_new_aliases);
+        let mut new =
+            current.by_key.keys().filter(|key| has_new_aliases || !known.contains(key)).chain(outdated).peekable();
+        self.is_unsaved |= has_new_aliases;
         if is_short && new.peek().is_some() {
             self.by_key = BTreeMap::new();
             self.through = InputNumber(0);
@@ -277,8 +287,9 @@ impl Tracks {
     }
 
     fn add(&mut self, event: &StoredEvent, facts: &CustomerFacts<'_>, spent: &mut u64) {
-        let current = self.current.iter().flat_map(|current| current.for_event(&event.name));
-        for selector in current.chain(self.pinned.for_event(&event.name)) {
+        let aliases = &facts.taxonomy.aliases;
+        let current = self.current.iter().flat_map(|current| current.for_event(&event.name, aliases));
+        for selector in current.chain(self.pinned.for_event(&event.name, aliases)) {
             let track = self.by_key.entry(selector.key).or_default();
             if !track.covers((event.occurred_at, event.number)) {
                 continue;

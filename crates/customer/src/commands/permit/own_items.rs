@@ -35,7 +35,7 @@ pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template
 /// Text that a stranger may have sent can select an item of a catalog, but is never shown itself.
 fn select(turn: &Turn<'_>, recent: &RecentItems) -> Vec<String> {
     let mut budget = EvaluationBudget::default();
-    recent.select(turn.log.newest_first(), turn.at, |event: &StoredEvent| {
+    recent.select(turn.log.newest_first(), &turn.current.taxonomy.aliases, turn.at, |event: &StoredEvent| {
         let may_be_shown = recent.catalog.is_some() || !(event.is_unsigned() || is_from_visitor(&event.context));
         may_be_shown && recent.filter.as_ref().is_none_or(|filter| turn.matches(filter, event, &mut budget))
     })

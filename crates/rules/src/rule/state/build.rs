@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use baton_model::aliases::EventAliases;
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use jiff::Timestamp;
 
@@ -161,7 +162,8 @@ impl Tracks {
         let room = STATE_BYTES_MAX.saturating_sub(weight - track.size_bytes()).max(SMALL_TRACK_BYTES);
         self.is_unsaved = true;
         self.is_urgent = true;
-        for event in newest_first(history, selector, track.floor().map_or(Timestamp::MAX, |floor| floor.0)) {
+        let until = track.floor().map_or(Timestamp::MAX, |floor| floor.0);
+        for event in newest_first(history, selector, &facts.taxonomy.aliases, until) {
             if track.covers((event.occurred_at, event.number)) {
                 continue;
             }
@@ -192,11 +194,12 @@ impl Tracks {
 /// The events up to `until` that concern a selector.
 fn newest_first<'h>(
     history: &'h EventHistory,
-    selector: &'h EventSelector,
+    selector: &EventSelector,
+    aliases: &EventAliases,
     until: Timestamp,
 ) -> Box<dyn Iterator<Item = &'h Arc<StoredEvent>> + 'h> {
     if let Some(name) = &selector.event {
-        return Box::new(history.named_within(name, None, until).rev());
+        return Box::new(history.newest_first(name, aliases, None, until));
     }
     let mut events: Vec<_> = history.within(None, until).collect();
     events.sort_unstable_by_key(|event| (event.occurred_at, event.number));

@@ -1,13 +1,14 @@
-//! The new names of renamed events. Everything after the acceptance of an event sees only its first name.
+//! The new names of renamed events. An event is stored under its first name. Only an event or a version of the
+//! documents from before an alias can still have the alias.
 
 use std::collections::BTreeMap;
 
-use baton_model::event::Event;
-use baton_model::text_id::EventName;
+use crate::event::Event;
+use crate::text_id::EventName;
 
 /// Maps each alias to the name under which its events are stored. No such name is itself an alias.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct EventAliases(pub(crate) BTreeMap<EventName, EventName>);
+pub struct EventAliases(pub BTreeMap<EventName, EventName>);
 
 impl EventAliases {
     /// Gives an arriving event the name under which it is stored.
@@ -22,14 +23,16 @@ impl EventAliases {
         self.0.get(name).map_or(name, EventName::as_str)
     }
 
-    /// Whether two names mean the same event. A version or an event from before an alias can still have that alias.
+    /// Whether two names mean the same event.
     #[inline]
     pub fn are_same(&self, one: &EventName, other: &EventName) -> bool {
         one == other || (!self.0.is_empty() && self.resolve(one.as_str()) == self.resolve(other.as_str()))
     }
 
-    /// Returns each alias, with the name under which its events are stored.
-    pub fn iter(&self) -> impl Iterator<Item = (&EventName, &EventName)> {
-        self.0.iter()
+    /// Returns all names of an event, beginning with the one under which it is stored.
+    #[inline]
+    pub fn names<'a>(&'a self, name: &'a EventName) -> impl Iterator<Item = &'a EventName> {
+        let stored = self.0.get(name).unwrap_or(name);
+        std::iter::once(stored).chain(self.0.iter().filter(move |(_, it)| *it == stored).map(|(alias, _)| alias))
     }
 }
