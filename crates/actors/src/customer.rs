@@ -434,7 +434,8 @@ fn render_input_writes(
         None
     };
     let write = |permit: &DeliveryPermit| {
-        let reads = permit.reads(|version, template| context.ports.renderer.variables_used(version, template));
+        let reads = permit
+            .reads(environment.library, |version, template| context.ports.renderer.variables_used(version, template));
         let inputs = RenderInputs::from_permit(permit, &reads, environment.library);
         records::render_inputs_write(customer, permit.send, Some(&inputs))
     };

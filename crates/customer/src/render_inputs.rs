@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use baton_governance::{AttemptId, EnrolmentData, Provenance};
 use baton_journey::binding::ValueBinding;
+use baton_journey::correction::PinnedStep;
 use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::message::MessageStep;
 use baton_model::history::StoredEvent;
@@ -24,6 +25,10 @@ use crate::{DeliveryPermit, HttpCall};
 
 /// The name under which the resolved time zone is stored among the traits, if the template reads it.
 const ZONE_TRAIT: &str = "$timezone";
+
+/// How many earlier forms of a corrected template are tried. What they read is stored with each message. If all fail, so
+/// does the message, because an older text may have been wrong.
+const FALLBACKS_MAX: usize = 8;
 
 /// The part of a permit that the message depends on.
 #[derive(Clone, PartialEq)]
@@ -55,32 +60,46 @@ pub struct RenderInputs {
 
 impl DeliveryPermit {
     /// Renders the message. A corrected template that fails, for example because it prints a property which the entry
-    /// event did not have yet, gives way to the template of the step's own version.
+    /// event did not have yet, gives way to the newest of its earlier forms that works.
     pub fn render<T, E>(
         self,
         library: &DefinitionsLibrary,
         mut render: impl FnMut(Self) -> Result<T, E>,
     ) -> Result<T, E> {
-        let uncorrected = self.has_fallback(library).then(|| Self { template_version: self.version, ..self.clone() });
-        render(self).or_else(|error| uncorrected.and_then(|permit| render(permit).ok()).ok_or(error))
+        let corrected = (self.template_version != self.version).then(|| self.clone());
+        render(self).or_else(|error| {
+            let Some(permit) = corrected else { return Err(error) };
+            let earlier = |template_version| render(Self { template_version, ..permit.clone() }).ok();
+            permit.fallbacks(library).into_iter().find_map(earlier).ok_or(error)
+        })
     }
 
     /// Returns what [`Self::render`] may read, given what a template reads in each version.
-    pub fn reads(&self, reads: impl Fn(DefinitionsVersion, &TemplateId) -> FieldSelection) -> FieldSelection {
+    pub fn reads(
+        &self,
+        library: &DefinitionsLibrary,
+        reads: impl Fn(DefinitionsVersion, &TemplateId) -> FieldSelection,
+    ) -> FieldSelection {
         let mut all = reads(self.template_version, &self.template);
-        if self.template_version != self.version {
-            all.merge(&reads(self.version, &self.template));
+        for version in self.fallbacks(library) {
+            all.merge(&reads(version, &self.template));
         }
         all
     }
 
-    /// Whether the template was corrected, and the permit has all variables of its earlier form.
-    fn has_fallback(&self, library: &DefinitionsLibrary) -> bool {
+    /// Returns the versions with the earlier forms of a corrected template whose variables the permit has, newest first.
+    fn fallbacks(&self, library: &DefinitionsLibrary) -> Vec<DefinitionsVersion> {
         let template = |version| library.load(version).ok()??.templates.get(&self.template);
-        self.template_version != self.version
-            && template(self.template_version)
-                .zip(template(self.version))
-                .is_some_and(|(new, old)| new.has_variables_of(old))
+        let Some(corrected) =
+            (self.template_version != self.version).then(|| template(self.template_version)).flatten()
+        else {
+            return Vec::new();
+        };
+        let pinned =
+            PinnedStep { version: self.version, journey: &self.journey, step: &self.step, channel: &self.channel };
+        let between = library.corrections(pinned, self.template_version).skip(1).map(|earlier| earlier.version);
+        let has_variables = |version: &_| template(*version).is_some_and(|earlier| corrected.has_variables_of(earlier));
+        between.chain([self.version]).take(FALLBACKS_MAX).filter(has_variables).collect()
     }
 
     /// Returns the name of a sensitive property whose value is missing, so that the recipient would see its

@@ -1,47 +1,79 @@
 //! Whether the message step of an earlier version can use a corrected template. An enrolment that is pinned to its
 //! version keeps only its steps.
 
-use baton_model::text_id::{ChannelId, JourneyId, TemplateId};
+use baton_model::ids::DefinitionsVersion;
+use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId};
 
 use crate::definitions::Definitions;
 use crate::document::DocumentKind;
 use crate::journey::Journey;
+use crate::library::DefinitionsLibrary;
+use crate::references::ReferenceTarget;
 use crate::step::message::MessageStep;
-use crate::template::{Template, TemplateContent, TemplateVariable};
+use crate::template::{Template, TemplateVariable};
+
+/// A message step, as it was published in one version.
+#[derive(Debug, Clone, Copy)]
+pub struct PinnedStep<'a> {
+    /// The version.
+    pub version: DefinitionsVersion,
+    /// The step's journey.
+    pub journey: &'a JourneyId,
+    /// The step's id.
+    pub step: &'a StepId,
+    /// The channel of the message.
+    pub channel: &'a ChannelId,
+}
+
+impl DefinitionsLibrary {
+    /// Returns the versions up to `newest` whose form of its template a step can use, newest first, with one version for
+    /// each form. The step's own version is not among them.
+    pub fn corrections<'l>(
+        &'l self,
+        pinned: PinnedStep<'l>,
+        newest: DefinitionsVersion,
+    ) -> impl Iterator<Item = &'l Definitions> {
+        let own = (pinned.version < newest).then(|| self.load(pinned.version).ok().flatten()).flatten();
+        let found = own.and_then(|own| {
+            let step = self.message_step(pinned.version, pinned.journey, pinned.step)?;
+            Some((own.journeys.get(pinned.journey)?, step, own.templates.get(&step.template)?))
+        });
+        found.into_iter().flat_map(move |(journey, step, template)| {
+            let revisions = self.template_revisions(&step.template, pinned.version, newest);
+            revisions.filter(move |later| later.correction_obstacle(journey, step, template, pinned.channel).is_none())
+        })
+    }
+}
 
 impl Definitions {
-    /// Whether a template, or one that it renders, differs from its form in `earlier`.
-    pub fn has_corrected(&self, earlier: &Self, id: &TemplateId) -> bool {
-        let mut names = vec![(DocumentKind::Template, id.to_string())];
+    /// Returns the id of a template, followed by the ids of those that it renders, directly or not.
+    pub(crate) fn with_rendered(&self, id: &TemplateId) -> Vec<String> {
+        let mut ids = vec![id.to_string()];
         let mut checked = 0;
-        while let Some(name) = names.get(checked).cloned() {
-            if self.templates.get(name.1.as_str()) != earlier.templates.get(name.1.as_str()) {
-                return true;
-            }
-            for (_, used) in self.references.referenced_documents(&name) {
-                if used.0 == DocumentKind::Template && !names.contains(&used) {
-                    names.push(used);
+        while let Some(name) = ids.get(checked).map(|id| (DocumentKind::Template, id.clone())) {
+            for (_, (kind, used)) in self.references.referenced_documents(&name) {
+                if kind == DocumentKind::Template && !ids.contains(&used) {
+                    ids.push(used);
                 }
             }
             checked += 1;
         }
-        false
+        ids
     }
 
-    /// Whether texts have moved between the templates of a journey since `earlier`, to or from the template `id`. That
-    /// happens when steps that contain their templates are renumbered, and it is no correction.
-    pub fn has_moved_text(&self, earlier: &Self, journey: &JourneyId, id: &TemplateId) -> bool {
-        let has_left = |from: &Self, to: &Self| {
-            let text = from.content(id);
-            let has_gained = |other| to.content(other) == text && from.content(other) != text;
-            let mut messages = to.journeys.get(journey).into_iter().flat_map(|journey| journey.messages());
-            to.content(id) != text && messages.any(|(_, message)| has_gained(&message.template))
-        };
-        has_left(earlier, self) || has_left(self, earlier)
+    /// Whether a template, or one that it renders, differs from its form in `earlier`.
+    pub fn has_corrected(&self, earlier: &Self, id: &TemplateId) -> bool {
+        self.with_rendered(id).iter().any(|id| self.templates.get(id.as_str()) != earlier.templates.get(id.as_str()))
     }
 
-    fn content(&self, id: &TemplateId) -> Option<&TemplateContent> {
-        self.templates.get(id).map(|template| &*template.content)
+    /// Returns a sum that a template prints, and that the digests of a journey do not keep.
+    pub(crate) fn lacking_sum(&self, journey: &Journey, template: &TemplateId) -> Option<&str> {
+        let ids = if journey.has_digest() { self.with_rendered(template) } else { Vec::new() };
+        let mut references = ids.into_iter().flat_map(|id| self.references.for_document(&(DocumentKind::Template, id)));
+        references.find_map(|(_, referent)| match referent {
+            ReferenceTarget::DigestSum(sum) if !journey.has_sum(sum) => Some(sum.as_str()),
+            _ => None,
+        })
     }
 
     /// Returns why a step of `journey`, which was published with the template `old`, cannot use this version's form of
@@ -65,6 +97,8 @@ impl Definitions {
             Some(format!("their step does not supply the variable `{name}` that it needs"))
         } else if step.guard.as_ref().is_some_and(|guard| guard.reads().vars) && !new.has_variables_of(old) {
             Some("the guard of their step may read a variable that has changed".to_owned())
+        } else if let Some(sum) = self.lacking_sum(journey, &step.template) {
+            Some(format!("their digest does not add up `{sum}`"))
         } else if old.content.subject.is_some() && new.content.subject.is_none() {
             Some("it has no subject".to_owned())
         } else if step.to.is_some() && new.codes().next().is_some() {

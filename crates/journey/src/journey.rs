@@ -196,6 +196,13 @@ impl Journey {
         late_lists > 0 && late_lists == (0..self.steps.len()).filter(is_list).count()
     }
 
+    /// Whether one of its `digest` steps adds up this property.
+    pub(crate) fn has_sum(&self, name: &str) -> bool {
+        self.steps
+            .iter()
+            .any(|step| matches!(&step.kind, StepKind::Digest(digest) if digest.sums.iter().any(|it| it == name)))
+    }
+
     /// Whether it has a `digest` step.
     pub fn has_digest(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.kind, StepKind::Digest(_)))

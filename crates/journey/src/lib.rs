@@ -17,14 +17,13 @@
 //! depend on an async runtime, a clock, randomness or I/O.
 
 pub mod affected_customers;
-pub mod aliases;
 pub mod annual_day;
 pub mod binding;
 pub mod broadcast;
 pub mod catalog;
 pub mod changes;
 pub mod classifier;
-mod correction;
+pub mod correction;
 pub mod definitions;
 pub mod design;
 pub mod digest;

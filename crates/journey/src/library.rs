@@ -15,7 +15,7 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::money::Money;
 use baton_model::send::{Category, SendAttributes};
 use baton_model::taxonomy::Channel;
-use baton_model::text_id::{ChannelId, JourneyId, StepId};
+use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId};
 use baton_rules::RuleReads;
 
 use crate::affected_customers::AffectedCustomers;
@@ -71,6 +71,8 @@ pub struct CompiledVersion {
     pub definitions: Arc<Definitions>,
     /// The version that last changed each journey.
     pub last_changed: BTreeMap<JourneyId, DefinitionsVersion>,
+    /// The version that last changed or deleted each template.
+    pub templates_changed: BTreeMap<TemplateId, DefinitionsVersion>,
     date_reads: Option<RuleReads>,
     /// Only built for a version under which customers decide.
     timetable: OnceLock<Timetable>,
@@ -85,7 +87,13 @@ impl CompiledVersion {
         {
             dates.get_or_insert_default().merge(reads);
         }
-        Self { definitions, last_changed, date_reads: dates, timetable: OnceLock::new() }
+        Self {
+            definitions,
+            last_changed,
+            templates_changed: BTreeMap::new(),
+            date_reads: dates,
+            timetable: OnceLock::new(),
+        }
     }
 }
 
@@ -237,6 +245,28 @@ impl DefinitionsLibrary {
         })
     }
 
+    /// Returns the last version with each form that a template has had since `after`, newest first, beginning with
+    /// `newest`. A change of a template that it renders counts too.
+    pub(crate) fn template_revisions<'l>(
+        &'l self,
+        id: &'l TemplateId,
+        after: DefinitionsVersion,
+        newest: DefinitionsVersion,
+    ) -> impl Iterator<Item = &'l Definitions> {
+        let load = move |version| self.find(version).ok().flatten().filter(|_| version > after);
+        let previous = move |later: &&CompiledVersion| {
+            let ids = later.definitions.with_rendered(id);
+            let changed = ids.iter().filter_map(|id| later.templates_changed.get(id.as_str())).max()?;
+            Some(DefinitionsVersion(changed.0.checked_sub(1)?)).filter(|version| *version > after).and_then(load)
+        };
+        // `successors` would load each version one step before it is needed.
+        let mut last = None;
+        std::iter::from_fn(move || {
+            last = Some(last.as_ref().map_or_else(|| load(newest), previous)?);
+            last.map(|found| &*found.definitions)
+        })
+    }
+
     /// Returns the customers affected by the publishes after `version`. Reverted publishes count, because some
     /// customers may have switched to them.
     pub fn affected_since(&self, version: DefinitionsVersion) -> AffectedCustomers {
@@ -271,7 +301,12 @@ impl DefinitionsLibrary {
             (id.clone(), same.and_then(|before| before.last_changed.get(id)).copied().unwrap_or(version))
         };
         let since = definitions.journeys.iter().map(since).collect();
-        let inserted = Arc::new(CompiledVersion::new(definitions, since));
+        let mut templates_changed = before.map_or_default(|before| before.templates_changed.clone());
+        let earlier = before.map(|before| &before.definitions.templates);
+        let ids = definitions.templates.keys().chain(earlier.into_iter().flat_map(BTreeMap::keys));
+        let changed = ids.filter(|id| earlier.and_then(|all| all.get(*id)) != definitions.templates.get(*id));
+        templates_changed.extend(changed.map(|id| (id.clone(), version)));
+        let inserted = Arc::new(CompiledVersion { templates_changed, ..CompiledVersion::new(definitions, since) });
         if version > self.current().version {
             self.current = Arc::clone(&inserted);
         }

@@ -47,6 +47,8 @@ pub enum ReferenceTarget {
     Format(DataFormat),
     /// The total of the list in a variable of a message.
     SumOfVariable(String),
+    /// A sum that a `digest` step keeps.
+    DigestSum(String),
     /// Something in the text of a template that a publish refuses, with the reason.
     Refusal(DiagnosticCode, String),
 }

@@ -3,7 +3,9 @@
 use baton_journey::document::DocumentKind;
 use baton_journey::references::{DocumentReferences, ReferenceTarget};
 use baton_model::diagnostic::DiagnosticCode;
+use baton_model::text_id::TemplateId;
 
+use crate::compiled_template::CompiledTemplate;
 use crate::names::BUILT_IN_FIELDS;
 use crate::set::TemplateSet;
 use crate::syntax::expression::LiquidPath;
@@ -13,10 +15,14 @@ use crate::{leftovers, sums};
 impl TemplateSet {
     /// Adds the first use of each name in each template.
     pub fn report_references(&self, references: &mut DocumentReferences) {
+        let bodies = |id: &TemplateId| {
+            let parts = self.templates.get(id).into_iter().flatten().flat_map(CompiledTemplate::all_parts);
+            parts.map(|part| &part.compiled.body).collect()
+        };
         for template in self.templates.values().flatten() {
             let mut known = Vec::new();
             for part in template.all_parts() {
-                let mut found = sums::find(&part.compiled.body);
+                let mut found = sums::find(&part.compiled.body, &bodies);
                 let refusal = |(byte, why)| (byte, ReferenceTarget::Refusal(DiagnosticCode::PlaceholderLink, why));
                 found.extend(leftovers::refused_links(part).map(refusal));
                 walk(&part.compiled.body, &mut |seen| match seen {

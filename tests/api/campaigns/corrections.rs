@@ -56,7 +56,7 @@ async fn a_publish_names_the_customers_whose_step_cannot_use_the_correction() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn renumbering_steps_that_contain_their_templates_is_no_correction() {
+async fn renumbering_steps_that_contain_their_templates_is_refused() {
     let shop = CampaignFixture::start().await;
     let course = |texts: &[&str]| {
         let lesson = |(number, text)| {
@@ -72,6 +72,70 @@ async fn renumbering_steps_that_contain_their_templates_is_no_correction() {
     shop.join("ada", json!({})).await;
     shop.caller.run("event send ada Go").await;
     assert_eq!(shop.sent_by("02T11:00").await, ["ada Welcome"]);
-    shop.apply(&course(&["Intro", "Welcome", "Bargain"])).await;
-    assert_eq!(shop.sent_by("03T12:00").await, ["ada Discount", "ada Welcome"]);
+    for renumbered in [&["Intro", "Welcome!", "Discount!"][..], &["Discount"], &["Discount", "Welcome"]] {
+        assert!(shop.refusal(&course(renumbered)).await.contains("has moved"), "{renumbered:?}");
+    }
+    shop.apply(&course(&["Hello", "Bargain", "Farewell"])).await;
+    assert_eq!(shop.sent_by("03T12:00").await, ["ada Bargain", "ada Welcome"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_later_edit_that_a_customer_cannot_get_does_not_undo_a_correction() {
+    let moved_on = reminder("").replace("template: price", "template: {subject: S, text: Other}");
+    let later_edits = [
+        price("{{ customer.title }} 100", ""),
+        [reminder("vars: {unit: {value: euro}}"), price("100 {{ vars.unit }}", "unit: {}")].concat(),
+        moved_on.replace("id: send", "id: other"),
+    ];
+    let runs = later_edits.map(async |edit| {
+        let mut shop = CampaignFixture::start().await;
+        shop.apply(&[reminder(""), price("1", "")].concat()).await;
+        shop.join("ada", json!({})).await;
+        shop.caller.run("event send ada Go").await;
+        shop.apply(&price("100", "")).await;
+        shop.apply(&edit).await;
+        shop.caller.try_run("delete template price").await.ok();
+        shop.crash().await;
+        assert_eq!(shop.sent_by("03T12:00").await, ["ada 100"], "{edit}");
+    });
+    futures::future::join_all(runs).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_template_prints_only_a_sum_that_its_digest_keeps() {
+    let shop = CampaignFixture::start().await;
+    let sales = |sum: &str| {
+        format!(
+            "{{kind: Journey, id: sales, category: service, entry: {{event: Go}}, steps: [
+               {{id: day, digest: {{window: {{fixed: 1d}}, sum: [{sum}]}}}},
+               {{id: send, message: {{channel: email, template: price}}}}]}}\n---\n"
+        )
+    };
+    let total = price("{{ context.digest.sums.total | default: 0 }}", "");
+    shop.apply(&[sales(""), price("Sold", "")].concat()).await;
+    shop.join("ada", json!({})).await;
+    shop.caller.run("event send ada Go --property total=10").await;
+    assert!(shop.refusal(&total).await.contains("add `sum: [total]`"));
+
+    let warnings = shop.apply(&[sales("total"), total].concat()).await;
+    assert!(message(&warnings, "affects_others").contains("does not add up `total`"), "{warnings:?}");
+    let through_step = sales("total").replace("template: price", "template: price, vars: {n: context.digest.sums.net}");
+    let with_variable = price("{{ vars.n }}", "n: {}");
+    assert!(shop.refusal(&[through_step, with_variable].concat()).await.contains("add `sum: [net]`"));
+    assert!(shop.refusal(&sales("totl")).await.contains("add `sum: [total]`"));
+    assert_eq!(shop.sent_by("03T12:00").await, ["ada Sold"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_fails_if_too_many_edits_hide_its_correction() {
+    let shop = CampaignFixture::start().await;
+    shop.apply(&[reminder(""), price("1", "")].concat()).await;
+    shop.join("ada", json!({})).await;
+    shop.caller.run("event send ada Go").await;
+    shop.apply(&price("100", "")).await;
+    for edit in 0..9 {
+        shop.apply(&price(&format!("{{{{ context.missing }}}} {edit}"), "")).await;
+    }
+    assert_eq!(shop.sent_by("03T12:00").await, [""; 0]);
+    assert!(shop.caller.run("message list --customer ada").await.contains("render_error"));
 }

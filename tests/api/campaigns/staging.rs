@@ -33,6 +33,7 @@ async fn staging_has_its_own_values_and_reaches_only_its_team() {
     shop.apply(&format!("{DOCUMENTS}---\n{}", values("old.shop.example"))).await;
     shop.apply(&values("staging.shop.example")).await;
     assert!(shop.refusal(&values("a").replace("shop_url", "url")).await.contains("unknown value `shop_url`"));
+    assert!(shop.refusal(&values("www.example.com")).await.contains("is a placeholder"));
     assert!(shop.caller.try_run("delete values default").await.is_err());
 
     for (id, domain) in [("ada", "team.example"), ("bob", "customer.example")] {

@@ -139,9 +139,14 @@ fn derive_version(
     let mut rows = Vec::new();
     let mut deletions = Arc::clone(&base.definitions.deletions);
     let mut others = Vec::new();
+    let mut templates_changed = base.templates_changed.clone();
     for (kind, id) in documents_to_recompile(records, version, base.definitions.version)? {
         let row = revision_at(records, &kind, &id, version)?;
         update_deletions(&mut deletions, &kind, &id, row.as_ref());
+        if kind == DocumentKind::Template.name() {
+            templates_changed.remove(id.as_str());
+            templates_changed.extend(id.parse().ok().zip(row.as_ref().map(|row| row.version)));
+        }
         match DocumentKind::from_name(&kind) {
             Some(kind) => removed.push((kind, id)),
             None => others.push((kind, id, row.clone())),
@@ -176,7 +181,9 @@ fn derive_version(
         scheduled_since.extend(at.filter(|_| journey.entry.schedule.is_some()).map(|at| (id.clone(), at)));
     }
     definitions.scheduled_since = scheduled_since;
-    Ok(CompiledVersion::new(Arc::new(definitions), since))
+    let mut compiled = CompiledVersion::new(Arc::new(definitions), since);
+    compiled.templates_changed = templates_changed;
+    Ok(compiled)
 }
 
 /// Returns the kinds and ids of the documents whose compiled form two versions cannot share, because they or their

@@ -7,9 +7,7 @@ use baton_journey::definitions::Definitions;
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::{Journey, RunningPolicy};
-use baton_journey::publish::{
-    broadcast_warnings, late_alias_warnings, likely_mistakes, next_dates, unnamed_event_warnings,
-};
+use baton_journey::publish::{broadcast_warnings, likely_mistakes, next_dates, unnamed_event_warnings};
 use baton_journey::step::message::MessageStep;
 use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
@@ -61,7 +59,6 @@ impl PublishDiff<'_> {
             affected.extend(others);
             warnings.extend(self.mixed_histogram_warning(document));
             warnings.extend(next_dates(document, next, self.now));
-            warnings.extend(late_alias_warnings(document, self.before, next));
         }
         let mut if_running = Vec::new();
         for document in self.affected_documents.iter().filter(|document| document.kind == DocumentKind::Journey) {
@@ -142,16 +139,22 @@ impl PublishDiff<'_> {
         let next = &*self.next.definitions;
         let warning = |(step, message): (&StepId, &MessageStep)| {
             let id = &message.template;
-            let is_corrected = next.templates.contains_key(id)
-                && next.has_corrected(self.before, id)
-                && !next.has_moved_text(self.before, &old.id, id);
-            let template = self.before.templates.get(id).filter(|_| is_corrected)?;
+            let template = self.before.templates.get(id).filter(|_| next.has_corrected(self.before, id))?;
             let mut kept = message.channels.iter().filter(|it| new.replacement_message_step(old, step, it).is_none());
-            let why = kept.find_map(|channel| next.correction_obstacle(old, message, template, channel))?;
-            let message = format!(
-                "customers in this journey cannot get the new text of `{id}` at `{step}`, because {why}: add `running: \
-                 {{policy: follow}}`, so that they move to this version"
-            );
+            let channel = kept.next()?;
+            let message = if next.templates.contains_key(id) {
+                let obstacle = |channel| next.correction_obstacle(old, message, template, channel);
+                let why = std::iter::once(channel).chain(kept).find_map(obstacle)?;
+                format!(
+                    "customers in this journey cannot get the new text of `{id}` at `{step}`, because {why}: add \
+                     `running: {{policy: follow}}`, so that they move to this version"
+                )
+            } else {
+                format!(
+                    "customers in this journey still get the last text of `{id}` at `{step}`: to correct it for them, \
+                     publish the new text before you remove or rename the step"
+                )
+            };
             Some(document.diagnostic(DiagnosticCode::AffectsOthers, &DocumentPath::root(), message))
         };
         old.messages().filter_map(warning).collect()

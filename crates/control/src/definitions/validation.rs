@@ -23,6 +23,7 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::kill_switch::KillSwitchScope;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, JourneyId};
 use baton_ports::errors::{DefinitionsError, DocumentDiagnostic};
 use baton_templates::TemplateSet;
@@ -103,7 +104,8 @@ impl DefinitionStore {
         };
         let (mut compiled, affected_documents) = run_blocking_locked(&guard, compile).await??;
         check_changes(&compiled, before, &affected_documents, &changed, self.system.format(), self.has_links)?;
-        let mut refusals = check_refusals(&changed, &compiled.definitions, before, history).err().unwrap_or_default();
+        let checked = with_users_of_values(&changed, &affected_documents, before, history);
+        let mut refusals = check_refusals(&checked, &compiled.definitions, before, history).err().unwrap_or_default();
         refusals.retain(|refusal| !request.is_preview || refusal.code != DiagnosticCode::PlaceholderLink);
         if !refusals.is_empty() {
             return Err(invalid(&refusals));
@@ -219,6 +221,22 @@ pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<
     Ok(mistake_warnings(documents, documents, &compiled))
 }
 
+/// Adds the documents that a change of the values rewrites, except those that would have been refused before.
+fn with_users_of_values(
+    changed: &[Document],
+    affected: &[Document],
+    before: &Definitions,
+    history: CalendarSpan,
+) -> Vec<Document> {
+    let has_values = changed.iter().any(|document| document.kind == DocumentKind::Values);
+    let users = affected.iter().filter(|document| {
+        has_values
+            && changed.iter().all(|known| known.name() != document.name())
+            && check_refusals(std::slice::from_ref(document), before, before, history).is_ok()
+    });
+    changed.iter().chain(users).cloned().collect()
+}
+
 /// Runs the checks that apply only to changed documents, because published ones must keep compiling.
 fn check_changes(
     compiled: &CompiledDocuments,
@@ -261,7 +279,7 @@ fn check_aliases(documents: &[Document], set: &Definitions) -> Result<(), Vec<Do
         let message = format!("Baton itself acts on `{special}`, so that event cannot be renamed: remove the alias");
         Some(document.diagnostic(DiagnosticCode::InvalidValue, &path, message))
     };
-    let faults: Vec<_> = set.aliases.iter().filter_map(fault).collect();
+    let faults: Vec<_> = set.taxonomy.aliases.0.iter().filter_map(fault).collect();
     if faults.is_empty() { Ok(()) } else { Err(faults) }
 }
 

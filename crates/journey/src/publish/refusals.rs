@@ -4,15 +4,18 @@
 //! lists the stored ones.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_model::span::CalendarSpan;
+use baton_model::text_id::{StepId, TemplateId};
 use baton_rules::ReferenceTarget;
 use jiff::Timestamp;
 
 use super::graph::{reachable_steps, successors};
+use super::renumbering::moved_text;
 use super::requirements::excess;
 use super::unknown_ids::missing_document_message;
 use crate::binding::ValueBinding;
@@ -54,7 +57,9 @@ pub fn check_refusals(
     for document in documents {
         let name = document.name();
         let versions = journey_of(&name, before).zip(journey_of(&name, next));
-        let of_change = versions.and_then(|(old, new)| redirect_from_digest(old, new));
+        let of_change = versions.and_then(|(old, new)| {
+            redirect_from_digest(old, new).or_else(|| moved_text((old, before), (new, next)).map(renumbered))
+        });
         for Refusal { location, code, message } in refusals(&name, next, history).into_iter().chain(of_change) {
             errors.push(location.diagnostic(document, code, message));
         }
@@ -94,6 +99,12 @@ fn refusals(name: &DocumentKey, set: &Definitions, history: CalendarSpan) -> Vec
             ReferenceTarget::SumOfVariable(variable) if is_digest_variable(&name.1, variable, set) => {
                 (DiagnosticCode::InvalidTemplate, INCOMPLETE_SUM.to_owned())
             }
+            ReferenceTarget::DigestSum(sum) => {
+                let id = TemplateId::new(&name.1).ok()?;
+                let is_user = |journey: &&Arc<Journey>| journey.messages().any(|(_, message)| message.template == id);
+                let lacking = set.journeys.values().filter(is_user).find(|it| it.has_digest() && !it.has_sum(sum))?;
+                (DiagnosticCode::InvalidTemplate, missing_sum(lacking, sum))
+            }
             _ => return None,
         };
         Some(Refusal { location: location.clone(), code, message })
@@ -104,13 +115,49 @@ fn refusals(name: &DocumentKey, set: &Definitions, history: CalendarSpan) -> Vec
         all.extend(ambiguous_send(journey, set));
         all.extend(merging_variants(journey));
         all.extend(summed_items(journey, set));
+        let lacking = journey.messages().find_map(|(_, message)| set.lacking_sum(journey, &message.template));
+        let lacking =
+            lacking.or_else(|| journey.messages().flat_map(sums_in_variables).find(|it| !journey.has_sum(it)));
+        all.extend(
+            lacking
+                .filter(|_| journey.has_digest())
+                .map(|sum| Refusal::at(DocumentPath::root().field("steps"), missing_sum(journey, sum))),
+        );
     }
     all
 }
 
-/// Returns the variables to which a step passes the items of a digest.
+/// Returns the sums of a digest that a step passes to its template.
+fn sums_in_variables<'m>((_, message): (&StepId, &'m MessageStep)) -> impl Iterator<Item = &'m str> + use<'m> {
+    message.vars.values().filter_map(|binding| {
+        let ValueBinding::Expression(expression) = binding else { return None };
+        let name = expression.source().trim().strip_prefix("context.digest.sums.")?;
+        name.split(|sign: char| !sign.is_alphanumeric() && sign != '_').next()
+    })
+}
+
+fn renumbered((from, to): (&StepId, &StepId)) -> Refusal {
+    let message = format!(
+        "the text of step `{from}` has moved to `{to}`, so waiting customers would get the wrong message: keep each id \
+         with its text, and give a new step a new id"
+    );
+    Refusal::at(DocumentPath::root().field("steps"), message)
+}
+
+fn missing_sum(journey: &Journey, sum: &str) -> String {
+    format!(
+        "a message uses `context.digest.sums.{sum}`, which `{}` does not add up: add `sum: [{sum}]` to its digest step",
+        journey.id
+    )
+}
+
+/// Returns the variables to which a step passes a digest or its items.
 fn digest_variables(message: &MessageStep) -> impl Iterator<Item = &String> {
-    let has_items = |binding: &ValueBinding| matches!(binding, ValueBinding::Expression(expression) if expression.source().contains("digest.items"));
+    let has_items = |binding: &ValueBinding| {
+        let ValueBinding::Expression(expression) = binding else { return false };
+        let source = expression.source().trim();
+        source == "context.digest" || source.split("digest.items").skip(1).any(|rest| !rest.starts_with('['))
+    };
     message.vars.iter().filter(move |(_, binding)| has_items(binding)).map(|(name, _)| name)
 }
 

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use baton_journey::correction::PinnedStep;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage, SendAttributes};
@@ -21,8 +22,9 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     if !turn.supports(FIRST_FORMAT_WITH_CORRECTIONS) || ledger.may_have_been_sent(send) || ledger.is_resend(id) {
         return None;
     }
-    let (kind, has_same_items) =
-        with_newest_step(turn, &send.kind).or_else(|| with_newest_template(turn, &send.kind))?;
+    let with_template =
+        || turn.supports(DataFormat::NEWEST_TEMPLATES).then(|| with_newest_template(turn, &send.kind))?;
+    let (kind, has_same_items) = with_newest_step(turn, &send.kind).or_else(with_template)?;
     let corrected = OutboundMessage { kind: Arc::new(kind), ..send.clone() };
     let ledger = Arc::make_mut(&mut turn.state.ledger);
     ledger.put(corrected);
@@ -51,19 +53,12 @@ fn with_newest_step(turn: &Turn<'_>, kind: &SendAttributes) -> Option<(SendAttri
     Some((kind, has_same_items))
 }
 
-/// Like [`with_newest_step`], for the same step with the newest template.
+/// Like [`with_newest_step`], for the same step with the newest form of its template that it can use.
 fn with_newest_template(turn: &Turn<'_>, kind: &SendAttributes) -> Option<(SendAttributes, bool)> {
     let library = turn.environment.library;
-    let current = &turn.current;
-    if !turn.supports(DataFormat::NEWEST_TEMPLATES)
-        || !current.has_corrected(library.version(kind.template_version())?, &kind.template)
-    {
-        return None;
-    }
-    let own = library.version(kind.version)?;
-    let step = library.message_step(kind.version, &kind.journey, &kind.step)?;
-    let (journey, template) = own.journeys.get(&kind.journey).zip(own.templates.get(&kind.template))?;
-    let fits = !current.has_moved_text(own, &kind.journey, &kind.template)
-        && current.correction_obstacle(journey, step, template, &kind.channel).is_none();
-    fits.then(|| (SendAttributes { corrected_in: Some(current.version), ..kind.clone() }, false))
+    let pinned = PinnedStep { version: kind.version, journey: &kind.journey, step: &kind.step, channel: &kind.channel };
+    let newest = library.corrections(pinned, turn.current.version).next()?;
+    let is_corrected = newest.version > kind.template_version()
+        && newest.has_corrected(library.version(kind.template_version())?, &kind.template);
+    is_corrected.then(|| (SendAttributes { corrected_in: Some(newest.version), ..kind.clone() }, false))
 }

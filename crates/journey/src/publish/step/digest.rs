@@ -7,6 +7,7 @@ use baton_rules::RuleSite;
 use crate::document::step::digest::{DigestDocument, DigestWindowDocument, ITEMS_MAX, SUMS_MAX};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
+use crate::references::ReferenceTarget;
 use crate::step::digest::{DigestStep, DigestWindow};
 use crate::text::path::DocumentPath;
 
@@ -25,6 +26,7 @@ pub(crate) fn compile(
     for (index, name) in sum.iter().enumerate() {
         let path = path.field("sum").item(index);
         cx.check_word(&path, name);
+        cx.reporter.add_reference(&path, ReferenceTarget::Property(name.clone()));
         if name.contains('.') {
             cx.error(&path, format!("`{name}` is a path: write the name of a top-level property, such as `total`"));
         }
