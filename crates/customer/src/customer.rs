@@ -301,6 +301,7 @@ impl Customer {
             log: &mut self.log,
             budget: baton_rules::DecisionBudget::default(),
             adopted: false,
+            renamed_since: None,
             starts_merge: false,
             is_catch_up: false,
             new_segments: BTreeSet::new(),

@@ -20,7 +20,7 @@ use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::Reason;
-use baton_model::text_id::{CustomerId, SegmentId};
+use baton_model::text_id::{CustomerId, EventName, SegmentId};
 use baton_rules::DecisionBudget;
 use jiff::Timestamp;
 
@@ -61,6 +61,8 @@ pub(crate) struct Turn<'a> {
     pub cause: DecisionCause,
     /// Whether this turn has moved the customer to new documents.
     pub adopted: bool,
+    /// While past events are applied again after a new alias: the documents under which they were first applied.
+    pub renamed_since: Option<Arc<Definitions>>,
     /// The segments that those documents add or change. They are evaluated as of `at`, not `due`.
     pub new_segments: BTreeSet<SegmentId>,
     /// The current event begins a merge.
@@ -153,7 +155,14 @@ impl Turn<'_> {
     /// Whether an event has the name that a pattern looks for, or an alias of it.
     #[inline]
     pub fn is_named_by(&self, event: &StoredEvent, pattern: &EventPattern) -> bool {
-        self.current.taxonomy.aliases.are_same(&pattern.event, &event.name)
+        self.has_name(event, &pattern.event)
+    }
+
+    /// Whether an event has this name or an alias of it. An event that is applied again has only its new names.
+    #[inline]
+    pub fn has_name(&self, event: &StoredEvent, name: &EventName) -> bool {
+        let is_same = |set: &Arc<Definitions>| set.taxonomy.aliases.are_same(name, &event.name);
+        is_same(&self.current) && !self.renamed_since.as_ref().is_some_and(is_same)
     }
 
     /// Returns the journey in the enrolment's version, or `None` if that is no longer available.

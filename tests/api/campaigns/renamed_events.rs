@@ -100,3 +100,23 @@ async fn the_rules_of_every_version_count_both_names_after_a_late_alias() {
     }
     assert_eq!(shop.sent_by("02T15:00").await, ["alias-never Discount", "new-never Discount", "old-never Discount"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_alias_applies_an_event_only_where_it_was_missed() {
+    let shop = shop().await;
+    let others =
+        "{kind: Journey, id: winback, category: service, entry: {event: Completed}, exit: [{event: Completed}],
+      steps: [{id: wait, delay: {for: 4h}}, {id: send, message: {channel: email, template: {subject: S, text: Back}}}]}
+---
+{kind: Journey, id: promo, category: service, entry: {event: Visit}, goal: {event: Completed, within: 7d},
+  steps: [{id: done, exit: completed}]}";
+    shop.apply(others).await;
+    shop.apply(&documents("Placed")).await;
+    for event in ["ada Cart", "ada Completed", "bob Visit", "bob Placed"] {
+        shop.caller.run(&format!("event send {event}")).await;
+    }
+    shop.apply(ALIAS).await;
+    assert_eq!(shop.sent_by("02T15:00").await, ["ada Back"]);
+    let timeline = shop.caller.run("customer timeline bob").await;
+    assert_eq!(timeline.matches("reached the goal of promo").count(), 1, "{timeline}");
+}

@@ -206,8 +206,8 @@ pub(super) fn converts_in_trial(
 ) -> Option<GoalConversion> {
     let GoalSignal::Event(event) = signal else { return None };
     let view = EvaluationView { policy: Some(policy), event: Some(event), ..EvaluationView::default() };
-    let is_goal =
-        design.event == event.name && design.filter.as_ref().is_none_or(|rule| turn.evaluate(rule, view).value);
+    let is_goal = turn.has_name(event, &design.event)
+        && design.filter.as_ref().is_none_or(|rule| turn.evaluate(rule, view).value);
     is_goal.then(|| GoalConversion::from_expression(turn, design.value.as_ref(), view))
 }
 

@@ -189,6 +189,7 @@ pub(super) fn finish(
     }
     let known = |turn: &Turn<'_>| missed.map_or_else(|| revenue::events_up_to(turn, event), MissedEvents::known);
     if is_watching(&turn.state.enrolments)
+        && turn.renamed_since.is_none()
         && let Some((order, refunded)) = revenue::find_refund(turn, event, known)
     {
         let signal = GoalSignal::Refund(&order, refunded);

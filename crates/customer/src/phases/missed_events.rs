@@ -2,12 +2,9 @@
 //! such an event stays with the other id's enrolment if that has counted it for the same journey. After a
 //! new alias of an event, they likewise see the events that have arrived under its other name.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::document::DocumentKind;
-use baton_model::aliases::EventAliases;
 use baton_model::history::StoredEvent;
 use baton_model::text_id::{CorrelationKey, JourneyId};
 use jiff::Timestamp;
@@ -60,25 +57,17 @@ pub(crate) fn apply(turn: &mut Turn<'_>, own: &[Arc<StoredEvent>], missed: &[Arc
     }
 }
 
-/// Applies the events that an enrolment has missed because they had another name under the documents `before`.
-pub(crate) fn apply_renamed(turn: &mut Turn<'_>, before: &Definitions) {
-    let [old, new] = [before, &*turn.current].map(|set| &set.taxonomy.aliases);
-    if old == new || turn.state.enrolments.live.is_empty() {
+/// Applies the events that have got a further name since the documents `before`, to whatever looks for that name.
+pub(crate) fn apply_renamed(turn: &mut Turn<'_>, before: &Arc<Definitions>) {
+    let [old, new] = [before, &turn.current].map(|set| &set.taxonomy.aliases);
+    if old == new || !goals::is_watching(&turn.state.enrolments) {
         return;
     }
-    let awaited: BTreeSet<&str> = (turn.state.enrolments.live.values())
-        .filter_map(|enrolment| Some((turn.environment.library.version(enrolment.version)?, &enrolment.journey)))
-        .flat_map(|(set, journey)| set.named_events(&(DocumentKind::Journey, journey.to_string())))
-        .map(|(_, name)| name)
-        .collect();
-    let is_missed = |event: &Arc<StoredEvent>| {
-        let is_same = |aliases: &EventAliases, name| aliases.resolve(name) == aliases.resolve(event.name.as_str());
-        awaited.iter().any(|name| is_same(new, name) && !is_same(old, name))
-    };
-    let (missed, seen): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_missed);
-    if !missed.is_empty() {
-        apply(turn, &seen, &missed, &Enrolments::default());
-    }
+    let is_renamed = |event: &Arc<StoredEvent>| new.names(&event.name).any(|name| !old.are_same(name, &event.name));
+    let (renamed, others): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_renamed);
+    turn.renamed_since = Some(Arc::clone(before));
+    apply(turn, &others, &renamed, &Enrolments::default());
+    turn.renamed_since = None;
 }
 
 impl MissedEvents<'_> {

@@ -13,10 +13,7 @@ use crate::text::path::DocumentPath;
 
 impl Definitions {
     /// Returns the events that a document names, each with its field.
-    pub fn named_events<'s>(
-        &'s self,
-        name: &DocumentKey,
-    ) -> impl Iterator<Item = (&'s DocumentPath, &'s str)> + use<'s> {
+    fn named_events<'s>(&'s self, name: &DocumentKey) -> impl Iterator<Item = (&'s DocumentPath, &'s str)> + use<'s> {
         self.references.for_document(name).iter().filter_map(|(location, referent)| match referent {
             ReferenceTarget::Event(event) => Some((&location.path, event.as_str())),
             _ => None,
