@@ -13,11 +13,13 @@
 //! problem if it clearly concerns the account, and is otherwise retried ([`refusal`]). Likewise, a 4xx either postpones
 //! one recipient, as with greylisting, or indicates a problem with the relay.
 
+use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_mail::reference;
+use baton_model::ids::SendId;
 use baton_model::send::Category;
 use baton_net::TrustedCas;
 use baton_ports::callbacks::CallbackReferences;
@@ -65,9 +67,9 @@ const CONNECTION_WAIT_MAX: Duration = Duration::from_millis(200);
 /// could follow an opt-out, so the connection is kept for the next attempt, which checks again.
 const TRANSACTION_DELAY_MAX: Duration = Duration::from_secs(1);
 
-/// How many attempts of a message are held to [`TRANSACTION_DELAY_MAX`]. Later ones are so far apart that a relay closes
-/// the kept connection in between, so the message would never be sent.
-const PROMPT_ATTEMPTS_MAX: u32 = 3;
+/// How many such messages are remembered. Each goes back only once, because a relay that closes the kept connection in
+/// the meantime would otherwise never get it.
+const SENT_BACK_MAX: usize = 4_096;
 
 /// The longest local part of a `return_path`. With `+` and a short reference, it has the 64 bytes that SMTP allows.
 pub const RETURN_PATH_USER_MAX: usize = 63 - reference::SHORT_DIGITS;
@@ -127,6 +129,8 @@ pub struct SmtpProvider {
     timeout: Duration,
     command_timeout: Duration,
     connections: SmtpConnectionPool,
+    /// The messages that have gone back to the outbox after a slow connection, oldest first.
+    sent_back: Mutex<VecDeque<SendId>>,
 }
 
 /// Why an [`SmtpConfig`] cannot be used.
@@ -169,7 +173,16 @@ impl SmtpProvider {
         let timeout = config.timeout;
         let command_timeout = config.command_timeout();
         let connections = SmtpConnectionPool::new(SmtpConnector::new(config, from.email.domain(), cas));
-        Ok(Self { name, from, return_path, references: None, timeout, command_timeout, connections })
+        Ok(Self {
+            name,
+            from,
+            return_path,
+            references: None,
+            timeout,
+            command_timeout,
+            connections,
+            sent_back: Mutex::default(),
+        })
     }
 
     /// Makes emails carry references, with which bounces and replies identify their send.
@@ -229,7 +242,7 @@ impl SmtpProvider {
         for _ in 0..CONNECTIONS_PER_ATTEMPT_MAX {
             let mut connection =
                 self.connections.take(closed.take(), transaction.began_at, transaction.waits_until).await?;
-            if transaction.expires_at.is_some_and(|at| at < Instant::now()) {
+            if transaction.expires_at.is_some_and(|at| at < Instant::now()) && self.may_send_back(transaction.send) {
                 self.connections.put_back(connection);
                 let reason = "the SMTP relay was slow to connect".to_owned();
                 return Err(ProviderOutcome::Throttled { reason, after: Duration::ZERO });
@@ -268,6 +281,19 @@ impl SmtpProvider {
             }
         }
         Err(ProviderOutcome::RetryLater { reason: "the SMTP relay keeps closing connections".to_owned(), after: None })
+    }
+
+    /// Whether a message has not gone back to the outbox for a slow connection yet. It then counts as having done so.
+    fn may_send_back(&self, send: SendId) -> bool {
+        let mut sent_back = self.sent_back.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_first = !sent_back.contains(&send);
+        if is_first {
+            sent_back.push_back(send);
+        }
+        if sent_back.len() > SENT_BACK_MAX {
+            sent_back.pop_front();
+        }
+        is_first
     }
 
     /// Sends `MAIL`, `RCPT` and `DATA`. Returns a note for each copy that the relay refused.
@@ -356,14 +382,14 @@ impl Provider for SmtpProvider {
                         String::from_utf8(message.formatted()).expect("headers are text, and bodies are encoded");
                     let return_path = self.return_path_of(&delivery);
                     self.attempt(Transaction {
+                        send: delivery.send_id,
                         envelope: message.envelope(),
                         return_path: return_path.as_ref(),
                         message: &text,
                         waits_for_copies: delivery.attempt <= COPY_ATTEMPTS_MAX,
                         began_at: delivery.attempted_at,
                         waits_until: Instant::now() + CONNECTION_WAIT_MAX,
-                        expires_at: (delivery.category != Category::Transactional
-                            && delivery.attempt <= PROMPT_ATTEMPTS_MAX)
+                        expires_at: (delivery.category != Category::Transactional)
                             .then(|| Instant::now() + TRANSACTION_DELAY_MAX),
                     })
                     .await
@@ -381,6 +407,7 @@ const COPY_ATTEMPTS_MAX: u32 = 9;
 /// What one attempt gives the relay.
 #[derive(Clone, Copy)]
 struct Transaction<'a> {
+    send: SendId,
     /// The sender and the recipients, as the headers name them.
     envelope: &'a Envelope,
     /// Replaces that sender in `MAIL`.

@@ -227,19 +227,19 @@ async fn connection_is_reused_after_a_refusal() {
 }
 
 #[tokio::test]
-async fn after_a_slow_greeting_a_marketing_email_goes_back_to_be_checked_again() {
+async fn after_a_slow_greeting_a_marketing_email_goes_back_once_to_be_checked_again() {
     let address = relay(&["~220 hi", HELLO, "250 ok", "250 ok", "354 go", "~250 done"]).await;
+    // The other message takes the kept connection, after which the relay closes it.
     let rows = [
-        (Category::Transactional, 1, &["accepted"][..]),
-        (Category::Marketing, 1, &["throttled", "accepted"]),
-        (Category::Marketing, PROMPT_ATTEMPTS_MAX + 1, &["accepted"]),
+        (Category::Transactional, &[(1, "accepted")][..]),
+        (Category::Marketing, &[(1, "throttled"), (2, "accepted"), (1, "accepted")]),
     ];
-    let rows = rows.map(|(category, attempt, outcomes)| async move {
+    let rows = rows.map(|(category, attempts)| async move {
         let config = SmtpConfig { connect_timeout: SLOW / 2, timeout: SLOW * 40, ..config(address) };
         let provider = SmtpProvider::new(config).unwrap();
-        for expected in outcomes {
-            let outcome = provider.deliver(DeliveryAttempt { category, ..testing::email(1, attempt) }).await;
-            assert_eq!(outcome.name(), *expected, "{category:?}: {outcome:?}");
+        for (send, expected) in attempts {
+            let outcome = provider.deliver(DeliveryAttempt { category, ..testing::email(*send, 1) }).await;
+            assert_eq!(outcome.name(), *expected, "{category:?} {send}: {outcome:?}");
         }
     });
     futures::future::join_all(rows).await;
