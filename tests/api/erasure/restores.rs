@@ -125,7 +125,8 @@ async fn a_file_supplies_an_unsubscribe_that_came_after_the_erasure_and_the_back
     old.erase("hal").await;
     let backup = back_up(&old).await;
     old.erase("ines").await;
-    for id in ["hal", "ines"] {
+    old.erase("jon@example.org").await;
+    for id in ["hal", "ines", "jon@example.org"] {
         old.assert_rejects_event(subscription(id, "offers", "unsubscribed")).await;
     }
     old.run("customer allow ines").await;
@@ -134,7 +135,7 @@ async fn a_file_supplies_an_unsubscribe_that_came_after_the_erasure_and_the_back
 
     let new = CustomerFixture::empty(2, FRIDAY).await;
     restore(&new, &format!("{backup} --erasures {file}")).await;
-    for id in ["hal", "ines"] {
+    for id in ["hal", "ines", "jon"] {
         let outcome = new.first_outcome(&format!("new-{id}"), &format!("{id}@example.org"), "Asked").await;
         assert_eq!(outcome, "failed unsubscribed", "{id}");
     }

@@ -210,7 +210,6 @@ impl CustomerService {
         Box::pin(self.list_last_opt_outs(customer, &mut found)).await?;
         // The id of an alias may be an address that the person has given up.
         if let Some(name) = StatingCustomer::address_in_id(customer)
-            && request.suppress
             && alias_of.is_none()
             && found.current.is_empty()
         {
@@ -233,7 +232,7 @@ impl CustomerService {
         let has_moved = found.has_customer && !(found.current.is_empty() && found.profile.former_addresses.is_empty());
         let mut tombstone = match found.tombstone {
             Some(mut known) if known.allowed.is_none() => {
-                // An erasure without `suppress` has not kept the address that the id is.
+                // An earlier release has not kept the address that the id is.
                 if request.suppress && known.last_addresses().next().is_none() {
                     known.add_last_addresses(&new);
                 }
