@@ -75,7 +75,9 @@ async fn renumbering_steps_that_contain_their_templates_is_refused() {
     for renumbered in [&["Intro", "Welcome!", "Discount!"][..], &["Discount"], &["Discount", "Welcome"]] {
         assert!(shop.refusal(&course(renumbered)).await.contains("has moved"), "{renumbered:?}");
     }
-    shop.apply(&course(&["Hello", "Bargain", "Farewell"])).await;
+    for texts in [&["Save 10", "Save 15"][..], &["Save 15", "Save 20"], &["Hello", "Bargain", "Farewell"]] {
+        shop.apply(&course(texts)).await;
+    }
     assert_eq!(shop.sent_by("03T12:00").await, ["ada Bargain", "ada Welcome"]);
 }
 

@@ -139,7 +139,8 @@ fn sums_in_variables<'m>((_, message): (&StepId, &'m MessageStep)) -> impl Itera
 fn renumbered((from, to): (&StepId, &StepId)) -> Refusal {
     let message = format!(
         "the text of step `{from}` has moved to `{to}`, so waiting customers would get the wrong message: keep each id \
-         with its text, and give a new step a new id"
+         with its text, and give a new step a new id. If the texts only resemble each other, publish one change at a \
+         time"
     );
     Refusal::at(DocumentPath::root().field("steps"), message)
 }

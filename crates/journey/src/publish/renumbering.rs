@@ -30,16 +30,14 @@ pub(super) fn moved_text<'j>(
     moved.next().map(|((from, _), (to, _))| (*from, *to))
 }
 
-/// Returns the words of the templates that a journey's steps contain.
+/// Returns the words of the templates that a journey's steps contain. Numbers are left out, because a series of emails
+/// often differs only in a discount or a count of days, and these get shifted on purpose.
 fn contained_texts<'j, 'd>(journey: &'j Journey, set: &'d Definitions) -> Vec<(&'j StepId, Words<'d>)> {
     let words = |id: &_| {
         let content = &set.templates.get(id)?.content;
         let texts = [&content.subject, &content.html, &content.mjml].into_iter().flatten().chain([&content.text]);
         Some(
-            texts
-                .flat_map(|text| text.split(|sign: char| !sign.is_alphanumeric()))
-                .filter(|it| !it.is_empty())
-                .collect(),
+            texts.flat_map(|text| text.split(|sign: char| !sign.is_alphabetic())).filter(|it| !it.is_empty()).collect(),
         )
     };
     let contained = journey.messages().filter(|(_, message)| {
