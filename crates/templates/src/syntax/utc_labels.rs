@@ -1,43 +1,45 @@
 //! Makes `date` print UTC where the text after it says so, as in `{{ start | date: "%H:%M" }} UTC`. Otherwise it would
 //! print the recipient's time under that label.
 
-use crate::filters::date::prints_time;
 use crate::syntax::expression::{FilterCall, FilteredExpression, LiquidExpression};
 use crate::syntax::node::LiquidNode;
 use crate::value::LiquidValue;
 
-/// The longest text between the day and the time of one value, such as `T` or ` at `.
-const SEPARATOR_BYTES_MAX: usize = 6;
+/// What ends the phrase to which a label applies.
+const PHRASE_ENDS: [&str; 10] = ["\n", ". ", "(", ")", "<br", "</p>", "</div>", "</td>", "</li>", "</h"];
 
-/// Passes `"UTC"` to each time with such a label, and to the day that is printed just before it.
+/// Passes `"UTC"` to each `date` without a zone in a phrase that has such a label. The phrase often has the day of that
+/// time too, or the start of its period.
 pub(super) fn apply(nodes: &mut [LiquidNode]) {
-    let mut is_labelled = false;
-    let mut wants_day = false;
-    for node in nodes.iter_mut().rev() {
-        match node {
-            LiquidNode::Text { text, .. } => {
-                is_labelled = begins_with_label(text);
-                wants_day &= text.len() <= SEPARATOR_BYTES_MAX;
+    let ends_phrase = |node: &LiquidNode| match node {
+        LiquidNode::Text { text, .. } => PHRASE_ENDS.iter().any(|end| text.contains(end)),
+        node => !matches!(node, LiquidNode::Output(_) | LiquidNode::Assign(..)),
+    };
+    for phrase in nodes.split_inclusive_mut(ends_phrase) {
+        let is_labelled = phrase.iter().enumerate().any(|(index, node)| match (node, phrase.get(index + 1)) {
+            (LiquidNode::Output(value), Some(LiquidNode::Text { text, .. })) if begins_with_label(text) => {
+                has_date_without_zone(value)
             }
-            LiquidNode::Output(value) | LiquidNode::Assign(_, value) => {
-                let is_labelled = std::mem::take(&mut is_labelled) || appends_label(value);
-                let call = value.calls.iter_mut().rfind(|call| call.filter.name == "date");
-                let call =
-                    call.filter(|call| has_time(call).is_some_and(|time| if time { is_labelled } else { wants_day }));
-                wants_day = call.is_some();
-                if let Some(call) = call {
-                    call.arguments.push(LiquidExpression::Literal(LiquidValue::text("UTC")));
-                }
+            (LiquidNode::Output(value) | LiquidNode::Assign(_, value), _) => {
+                appends_label(value) && has_date_without_zone(value)
             }
-            _ => (is_labelled, wants_day) = (false, false),
+            _ => false,
+        });
+        for node in phrase.iter_mut().filter(|_| is_labelled) {
+            let (LiquidNode::Output(value) | LiquidNode::Assign(_, value)) = node else { continue };
+            for call in value.calls.iter_mut().filter(|call| is_date_without_zone(call)) {
+                call.arguments.push(LiquidExpression::Literal(LiquidValue::text("UTC")));
+            }
         }
     }
 }
 
-/// Whether a call prints a time of day. Returns `None` if it names a zone, or computes its format.
-fn has_time(call: &FilterCall) -> Option<bool> {
-    let [format] = &call.arguments[..] else { return None };
-    Some(prints_time(&format.literal()?.to_text()))
+fn is_date_without_zone(call: &FilterCall) -> bool {
+    call.filter.name == "date" && call.arguments.len() == 1
+}
+
+fn has_date_without_zone(value: &FilteredExpression) -> bool {
+    value.calls.iter().any(is_date_without_zone)
 }
 
 fn appends_label(value: &FilteredExpression) -> bool {
@@ -49,7 +51,7 @@ fn appends_label(value: &FilteredExpression) -> bool {
 /// Whether a text begins with `Z`, `UTC` or `GMT` without an offset, apart from a closing HTML tag.
 fn begins_with_label(text: &str) -> bool {
     let text = text.strip_prefix("</").and_then(|tag| tag.split_once('>')).map_or(text, |(_, rest)| rest);
-    let spaced = text.trim_start_matches([' ', '(']);
+    let spaced = text.trim_start_matches("&nbsp;").trim_start_matches([' ', '\u{a0}', '(']);
     let rest = text.strip_prefix('Z').or_else(|| spaced.strip_prefix("UTC")).or_else(|| spaced.strip_prefix("GMT"));
     rest.is_some_and(|rest| {
         let has_offset =
