@@ -113,7 +113,7 @@ impl Example {
         let file = cluster.node(1).home().join("emails.jsonl");
         let read = async || std::fs::read_to_string(&file).ok().filter(|emails| emails.ends_with('\n'));
         let email: Value = eventually("the email is delivered", read).await.parse().unwrap();
-        assert_eq!(email["to"], format!("{}@example.com", self.customer));
+        assert_eq!(email["message"]["to"], format!("{}@example.com", self.customer));
         assert!(email.to_string().contains("Your code is 481516."), "{email}");
     }
 
