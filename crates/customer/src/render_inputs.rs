@@ -26,8 +26,8 @@ use crate::{DeliveryPermit, HttpCall};
 /// The name under which the resolved time zone is stored among the traits, if the template reads it.
 const ZONE_TRAIT: &str = "$timezone";
 
-/// How many earlier forms of a corrected template are tried. What they read is stored with each message. If all fail, so
-/// does the message, because an older text may have been wrong.
+/// How many earlier forms of a corrected template are tried. What they read is stored with each message. If all fail,
+/// so does the message, because an older text may have been wrong.
 const FALLBACKS_MAX: usize = 8;
 
 /// The part of a permit that the message depends on.
@@ -87,7 +87,8 @@ impl DeliveryPermit {
         all
     }
 
-    /// Returns the versions with the earlier forms of a corrected template whose variables the permit has, newest first.
+    /// Returns the versions with the earlier forms of a corrected template whose variables the permit has, newest
+    /// first.
     fn fallbacks(&self, library: &DefinitionsLibrary) -> Vec<DefinitionsVersion> {
         let template = |version| library.load(version).ok()??.templates.get(&self.template);
         let Some(corrected) =

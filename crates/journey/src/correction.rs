@@ -26,8 +26,8 @@ pub struct PinnedStep<'a> {
 }
 
 impl DefinitionsLibrary {
-    /// Returns the versions up to `newest` whose form of its template a step can use, newest first, with one version for
-    /// each form. The step's own version is not among them.
+    /// Returns the versions up to `newest` whose form of its template a step can use, newest first, with one version
+    /// for each form. The step's own version is not among them.
     pub fn corrections<'l>(
         &'l self,
         pinned: PinnedStep<'l>,

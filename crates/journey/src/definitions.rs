@@ -181,7 +181,8 @@ impl Definitions {
     /// their enrolments, or change their segments.
     pub fn affected_since(&self, before: &Self) -> AffectedCustomers {
         let known = |segment: &Arc<Segment>| before.segments.iter().any(|known| known.digest == segment.digest);
-        // A topic's default subscription affects the rules that read the topic, and an alias those that count its event.
+        // A topic's default subscription affects the rules that read the topic, and an alias those that count its
+        // event.
         let names = (!self.segments.is_empty() && self.taxonomy.topics != before.taxonomy.topics)
             || self.taxonomy.aliases != before.taxonomy.aliases;
         let segments = names || self.segments.len() != before.segments.len() || !self.segments.iter().all(known);

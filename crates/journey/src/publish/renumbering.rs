@@ -1,5 +1,6 @@
 //! Finds steps whose templates have moved to other ids, as when an author inserts an email and renumbers the rest. A
-//! waiting customer gets the newest text under the id of their step, so they would get one email twice and miss another.
+//! waiting customer gets the newest text under the id of their step, so they would get one email twice and miss
+//! another.
 
 use std::collections::BTreeSet;
 
