@@ -106,17 +106,19 @@ async fn an_opt_out_under_an_erased_alias_reaches_the_last_address_of_the_person
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_opt_out_of_an_allowed_id_reaches_its_last_address_unless_it_has_another() {
+async fn an_opt_out_of_an_allowed_id_reaches_its_last_address_unless_it_has_another_of_that_type() {
     let fixture = CustomerFixture::start().await;
-    for id in ["finn", "gwen"] {
+    for id in ["finn", "gwen", "hal"] {
         fixture.ingest([with_default_email(id)]).await;
         fixture.erase(id).await;
         fixture.run(&format!("customer allow {id}")).await;
     }
     fixture.ingest([with_email("gwen", "other@example.org")]).await;
-    fixture.ingest(["finn", "gwen"].map(|id| subscription(id, "offers", "unsubscribed"))).await;
+    fixture.ingest([identify("hal", "phone", &json!({"phone": "+4915112345678"}))]).await;
+    fixture.ingest(["finn", "gwen", "hal"].map(|id| subscription(id, "offers", "unsubscribed"))).await;
     assert_eq!(fixture.first_outcome("new-1", "finn@example.org", "Asked").await, "failed unsubscribed");
     assert_eq!(fixture.first_outcome("new-2", "gwen@example.org", "Asked").await, "accepted");
+    assert_eq!(fixture.first_outcome("new-3", "hal@example.org", "Asked").await, "failed unsubscribed");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,12 +1,12 @@
 //! Lists the opt-outs of an erased customer for their last addresses. A shop that closes an account often sends them
 //! just after the erasure, and they must also apply if the person returns under another id. The same holds after the id
-//! was allowed again, for as long as it has no address.
+//! was allowed again, for as long as it has no address of that type.
 
 use baton_control::suppression::StatingCustomer;
 use baton_customer::{is_statement, opt_outs, opt_outs_in};
-use baton_model::address::LookupAddress;
+use baton_model::address::{AddressKind, LookupAddress, is_email};
 use baton_model::erasure::{HashedAddress, RetainedOptOut, RetainedState};
-use baton_model::profile::Profile;
+use baton_model::profile::{FormerAddress, Profile};
 use baton_model::reason::ReasonCode;
 use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::taxonomy::ChannelKind;
@@ -79,7 +79,11 @@ impl LocalEvents {
         if !is_rejected {
             let id = customer.clone();
             let profile = served.read(move |records| profile_of(records, &id)).await?;
-            if has_had_address(&profile) {
+            // An address that the id has had since its return takes the place of the last one of that type.
+            let has_email = has_had(&profile, AddressKind::Email);
+            let has_phone = has_had(&profile, AddressKind::Phone);
+            tombstone.addresses.retain(|last| if last.national.is_some() { !has_phone } else { !has_email });
+            if tombstone.last_addresses().next().is_none() {
                 return Ok(());
             }
             // The profile knows whether each unsubscribe still holds, and since when if the event is a repeated one.
@@ -114,6 +118,7 @@ impl LocalEvents {
     }
 }
 
-fn has_had_address(profile: &Profile) -> bool {
-    LookupAddress::all_from_traits(&profile.traits).next().is_some() || !profile.former_addresses.is_empty()
+fn has_had(profile: &Profile, kind: AddressKind) -> bool {
+    let is_of_kind = |former: &FormerAddress| is_email(&former.address) == (kind == AddressKind::Email);
+    LookupAddress::from_traits(kind, &profile.traits).is_some() || profile.former_addresses.iter().any(is_of_kind)
 }
