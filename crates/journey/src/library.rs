@@ -253,11 +253,12 @@ impl DefinitionsLibrary {
         after: DefinitionsVersion,
         newest: DefinitionsVersion,
     ) -> impl Iterator<Item = &'l Definitions> {
-        let load = move |version| self.find(version).ok().flatten().filter(|_| version > after);
+        let load =
+            move |version| Some(version).filter(|version| *version > after).and_then(|version| self.get(version));
         let previous = move |later: &&CompiledVersion| {
             let ids = later.definitions.with_rendered(id);
             let changed = ids.iter().filter_map(|id| later.templates_changed.get(id.as_str())).max()?;
-            Some(DefinitionsVersion(changed.0.checked_sub(1)?)).filter(|version| *version > after).and_then(load)
+            load(DefinitionsVersion(changed.0.checked_sub(1)?))
         };
         // `successors` would load each version one step before it is needed.
         let mut last = None;
