@@ -114,6 +114,53 @@ async fn opens_by_people_and_by_machines_are_counted_apart_whatever_the_channel_
         assert_eq!(shop.send_again("unopened", "", "02T11:00").await, ["dan"]);
         assert_eq!(shop.send_again("unread", "&machines=1", "02T12:00").await, ["cy", "dan"]);
     }
+    shop.crash().await;
+    shop.report("ada", "news", "opened").await;
+    shop.report("bob", "news", "clicked --detail https://shop.example/tea?for=bob").await;
+    shop.report("bob", "news", "opened --machine").await;
+    shop.report("cy", "news", "clicked --machine --detail https://shop.example/tea").await;
+    shop.report("eve", "news", "bounced").await;
+
+    assert_shows(
+        &shop.words("broadcast report news").await,
+        &[
+            "not bounced 4 5 80.00%",
+            "opened by people 2 4 50.00%",
+            "opened by machines 1 4 25.00%",
+            "clicked 1 4 25.00%",
+            "clicked by machines 1 4 25.00%",
+            "https://shop.example/tea 1",
+            "gmail 2 100.00% 0.00% 50.00% 0.00% 0.00% icloud 1 0.00% 100.00%",
+            "outlook 1 0.00% 0.00% 0.00% 100.00% (high) 0.00% other 1",
+        ],
+    );
+    assert_eq!(shop.json("broadcast report news").await["figures"]["goals"], 2);
+    assert_shows(&shop.words("journey stats news --by mailbox-provider").await, &["news at icloud - 1"]);
+    assert_shows(
+        &shop.page("journey?id=news").await,
+        &[
+            "Opened 50.0 % 2 people, without machines",
+            "1 by machines only",
+            "1 person, without 1 by machines",
+            "1 did not open",
+            "Outlook, Hotmail: above the safe rate, with 1 bounce.",
+        ],
+    );
+    assert_eq!(shop.send_again("unopened", "", "02T11:00").await, ["dan"]);
+    assert_eq!(shop.send_again("unread", "&machines=1", "02T12:00").await, ["cy", "dan"]);
+    assert_shows(
+        &shop.refusal("{kind: Channel, id: email, type: email, ignore_machines: false}").await,
+        &["remove this field"],
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn home_counts_the_subscribers_who_can_get_email() {
+    let shop = CampaignFixture::start().await;
+    shop.apply("{kind: Segment, id: subscribers, rule: {consent: ads}}").await;
+    shop.add(&["ada@example.org", "bob@example.org", "cy@example.org"]).await;
+    shop.caller.run("suppression add bob@example.org").await;
+    assert_shows(&shop.page("overview").await, &["2 can get email", "The list has 3 members"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
