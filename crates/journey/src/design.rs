@@ -39,7 +39,7 @@ impl ExperimentDesigns {
             for channel in message.channels.iter().filter_map(|id| taxonomy.channels.get(id)) {
                 base = base
                     .with(DocumentDigest(channel.cost.0.into()))
-                    .with(DocumentDigest(channel.is_cost_per_part.into()));
+                    .with(DocumentDigest(channel.is_cost_per_part.unwrap_or(false).into()));
             }
         }
         let mut parts = fields(&["steps", "goal"]);

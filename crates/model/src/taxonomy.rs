@@ -66,10 +66,8 @@ pub struct Channel {
     pub at_most_once: Option<bool>,
     /// The price of one message.
     pub cost: Money,
-    /// The cost is that of each part of an SMS.
-    pub is_cost_per_part: bool,
-    /// Opens and clicks by scanners and privacy proxies do not count.
-    pub ignore_machines: bool,
+    /// Whether the document says that the cost is that of each part of an SMS, or of each message.
+    pub is_cost_per_part: Option<bool>,
 }
 
 /// The type of a channel, which determines the address that a customer needs.
@@ -149,6 +147,11 @@ impl ChannelKind {
 }
 
 impl Channel {
+    /// Whether each part of a long SMS has the channel's cost.
+    pub fn charges_for_parts(&self) -> bool {
+        self.kind == ChannelKind::Sms && self.cost > Money::ZERO && self.is_cost_per_part != Some(false)
+    }
+
     /// Creates a channel with default settings.
     pub fn new(id: ChannelId, kind: ChannelKind) -> Self {
         Self {
@@ -159,8 +162,7 @@ impl Channel {
             providers: Vec::new(),
             at_most_once: None,
             cost: Money::ZERO,
-            is_cost_per_part: false,
-            ignore_machines: false,
+            is_cost_per_part: None,
         }
     }
 

@@ -11,7 +11,7 @@ use crate::harness::files;
 async fn an_sms_is_counted_and_costed_with_the_real_length_of_its_link() {
     let shop = OnboardingFixture::start().await;
     let documents = "
-{kind: Channel, id: sms, type: sms, cost: 1, cost_per: part}
+{kind: Channel, id: sms, type: sms, cost: 1}
 ---
 {kind: Template, id: sale, text: 'All our teas are half price until Sunday night, in the shop and online. {{ unsubscribe_url }}'}
 ---

@@ -245,7 +245,7 @@ async fn each_part_of_an_sms_is_costed_and_taken_from_the_budget() {
     let accounts = [FakeAccount::start("twilio").await];
     let fixture = ProviderFixture::start(1, &accounts, "").await;
     let documents = format!(
-        "{{kind: Channel, id: twilio, type: sms, providers: [twilio], cost: 1, cost_per: part}}\n---\n\
+        "{{kind: Channel, id: twilio, type: sms, providers: [twilio], cost: 1}}\n---\n\
          {{kind: Template, id: long, text: {}}}\n---\n\
          {{kind: Journey, id: long, category: service, entry: {{event: long}}, budget: {{amount: 5}}, \
          steps: [{{id: tell, message: {{channel: twilio, template: long}}}}]}}",

@@ -102,10 +102,9 @@ fn channel(form: &DocumentForm<'_>) -> Html {
         (form.text(FieldCodec::List, "providers", "Providers, if not those of the configuration"))
         div.row {
             (form.text(FieldCodec::Number, "cost", "Cost"))
-            (form.select(FieldCodec::Optional, "cost_per", "For each", &[("", "Message"), ("part", "Part of an SMS")]))
+            (form.select(FieldCodec::Optional, "cost_per", "For each", &[("", "Message, or part of an SMS"), ("message", "Message, however long")]))
         }
-        (form.select(FieldCodec::Flag, "ignore_machines", "Opens and clicks by scanners", &[("", "Count"), ("true", "Do not count")]))
-        (form.unshown_fields("", "kind id type trait providers cost cost_per ignore_machines"))
+        (form.unshown_fields("", "kind id type trait providers cost cost_per"))
     }
 }
 

@@ -29,7 +29,8 @@ pub struct ChannelDocument {
     /// it may arrive twice. By default it is retried, unless it is marketing and a provider's recipe has no
     /// idempotency key.
     pub at_most_once: Option<bool>,
-    /// The price of one message, such as `0.07`. All costs, budgets and goal values of a cluster share one currency.
+    /// The price of one message or one part of an SMS, such as `0.07`. All costs, budgets and goal values of a cluster
+    /// share one currency.
     #[serde(default)]
     pub cost: Option<Money>,
     /// What `cost` is the price of. Defaults to `message`.

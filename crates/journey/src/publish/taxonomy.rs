@@ -48,7 +48,7 @@ fn add_call_channel(taxonomy: &mut Taxonomy) {
 }
 
 fn compile_channel(channel: &ChannelDocument) -> Channel {
-    let ChannelDocument { id, address, chat_trait, roles, providers, at_most_once, cost, cost_per, ignore_machines } =
+    let ChannelDocument { id, address, chat_trait, roles, providers, at_most_once, cost, cost_per, .. } =
         channel.clone();
     Channel {
         id,
@@ -58,8 +58,7 @@ fn compile_channel(channel: &ChannelDocument) -> Channel {
         providers,
         at_most_once,
         cost: cost.unwrap_or_default(),
-        is_cost_per_part: cost_per == Some(CostPer::Part),
-        ignore_machines,
+        is_cost_per_part: cost_per.map(|unit| unit == CostPer::Part),
     }
 }
 

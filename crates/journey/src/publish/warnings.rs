@@ -52,13 +52,6 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
                     are not updated until you fit it again";
                 reporter.add_coded(DiagnosticCode::UnfittedScore, &DocumentPath::root().field("signals"), message);
             }
-            DocumentBody::Channel(body)
-                if body.address == ChannelKind::Sms && body.cost > Some(Money::ZERO) && body.cost_per.is_none() =>
-            {
-                let message = "a long SMS is costed as one message, but providers usually bill each of its parts: add \
-                               `cost_per: part`, or `cost_per: message` if this price covers all parts";
-                reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("cost"), message);
-            }
             DocumentBody::Revenue(_) => {
                 for journey in next.journeys.values() {
                     bypassed_revenue(journey, next, &DocumentPath::root(), &mut reporter);

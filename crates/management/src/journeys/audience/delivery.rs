@@ -281,7 +281,7 @@ impl SimulatedSender {
         }
         if let Some(charge) = attempt.charge.as_ref().filter(|_| !forecast.is_at_other_message()) {
             let extra_parts = match rendered {
-                Some(RenderedMessage::Note(note)) if channel.kind == ChannelKind::Sms && channel.is_cost_per_part => {
+                Some(RenderedMessage::Note(note)) if channel.charges_for_parts() => {
                     let country = self.snapshot.settings.default_country.as_deref();
                     let to = destination::from_address(channel.kind, &note.to, &attempt.country_traits, country);
                     let address = to.as_ref().map(|to| &to.address);

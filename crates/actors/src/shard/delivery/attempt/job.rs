@@ -104,7 +104,7 @@ impl AttemptJob {
             return None;
         }
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
-        let channel = library.current().taxonomy.channels.get(&permit.channel).filter(|it| it.is_cost_per_part)?;
+        let channel = library.current().taxonomy.channels.get(&permit.channel).filter(|it| it.charges_for_parts())?;
         let delivery = self.render(permit.clone(), self.screening(permit).destination.as_ref()).ok()?;
         let RenderedMessage::Note(note) = delivery.message else { return None };
         Some((baton_model::sms::parts(&note.body).saturating_sub(1), channel.cost))
