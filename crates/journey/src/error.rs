@@ -115,6 +115,15 @@ impl DocumentReporter<'_> {
         }
     }
 
+    /// Lets a publish refuse `ignore_machines: false` below `path`, which stored documents can have.
+    pub(crate) fn refuse_machines(&mut self, path: &DocumentPath) {
+        let message = "opens and clicks by machines never count: remove this field".to_owned();
+        self.add_reference(
+            &path.field("ignore_machines"),
+            ReferenceTarget::Refusal(DiagnosticCode::InvalidField, message),
+        );
+    }
+
     pub(crate) fn add_event_reference(&mut self, path: &DocumentPath, name: &EventName) {
         self.add_reference(path, ReferenceTarget::Event(name.to_string()));
     }

@@ -37,8 +37,6 @@ pub enum GoalTrigger {
         status: MessageStatus,
         /// The only step whose messages count, if there is one.
         step: Option<StepId>,
-        /// Whether only an open by a person counts.
-        ignores_machines: bool,
     },
 }
 

@@ -122,8 +122,7 @@ impl CustomerSends {
         }
     }
 
-    /// Returns who has opened a send, whether or not its channel ignores machines. An open from before data format 10
-    /// counts as a person's.
+    /// Returns who has opened a send. An open from before data format 10 counts as a person's.
     pub fn opened_by(&self, send: &OutboundMessage) -> Option<OpenedBy> {
         if self.machine_opens.contains(&send.id) {
             return Some(OpenedBy::Machine);

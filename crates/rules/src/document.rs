@@ -302,7 +302,7 @@ pub struct MessageRuleDocument {
     /// The channel of the message.
     #[serde(default)]
     pub channel: Option<ChannelId>,
-    /// Who has opened the message, at any time and whether or not its channel ignores machines.
+    /// Who has opened the message, at any time. An open by a machine gives it the status `delivered`, not `opened`.
     #[serde(default)]
     pub opened_by: Option<OpenedBy>,
     /// The statuses that count, any one of which is enough.

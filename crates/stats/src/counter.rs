@@ -240,6 +240,8 @@ pub enum CounterKind {
     Unvalued(UnvaluedReason),
     /// Messages that a person has opened, or that only machines have.
     Opened(OpenedBy),
+    /// Messages in which a machine has followed a link.
+    ClickedByMachine,
     /// Messages of [`Self::NotSent`] with this reason that have been retried, or that have a [`Self::NotSentCause`].
     NotSentReplaced(String),
     /// Messages of [`Self::NotSent`] that have not been retried, and have this more exact cause than their reason.

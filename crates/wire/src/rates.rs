@@ -32,6 +32,8 @@ pub enum RateKind {
     OpenedByMachines,
     /// Messages in which a link was clicked.
     Clicked,
+    /// Messages in which a machine followed a link.
+    ClickedByMachines,
     /// Messages through which the customer unsubscribed.
     Unsubscribed,
     /// Messages that were reported as spam.
@@ -55,6 +57,7 @@ impl RateKind {
             Self::OpenedByPeople => "opened_by_people",
             Self::OpenedByMachines => "opened_by_machines",
             Self::Clicked => "clicked",
+            Self::ClickedByMachines => "clicked_by_machines",
             Self::Unsubscribed => "unsubscribed",
             Self::Complained => "complained",
             Self::Goals => "goals",
@@ -133,7 +136,7 @@ pub fn still_not_sent(row: &pb::Figures, cause: &str) -> u64 {
 fn measured_kinds(row: &pb::Figures, setup: CampaignSetup) -> Vec<RateKind> {
     let attributed_opens = row.opened_by_people + row.opened_by_machines;
     let opens = attributed_opens.max(row.opened);
-    // On a channel that ignores machines, their opens count as deliveries although the provider reports none.
+    // Opens by machines count as deliveries, even if the provider reports none.
     let has_delivery_reports = row.delivered > opens || (row.delivered > 0 && row.delivered >= not_bounced(row));
     // A click implies an open, so where only clicks are tracked, the opens say nothing.
     let implied_opens = if setup.tracks_clicks { row.clicked } else { 0 };
@@ -146,7 +149,8 @@ fn measured_kinds(row: &pb::Figures, setup: CampaignSetup) -> Vec<RateKind> {
             kinds.extend([RateKind::OpenedByPeople, RateKind::OpenedByMachines]);
         }
     }
-    kinds.extend((setup.tracks_clicks || row.clicked > 0).then_some(RateKind::Clicked));
+    kinds.extend((setup.tracks_clicks || row.clicked + row.clicked_by_machines > 0).then_some(RateKind::Clicked));
+    kinds.extend((row.clicked_by_machines > 0).then_some(RateKind::ClickedByMachines));
     kinds.extend([RateKind::Unsubscribed, RateKind::Complained]);
     if setup.goal == Some(RateKind::Orders) || row.last_touch.is_some_and(|credit| credit.value != 0.0) {
         kinds.extend([RateKind::Orders, RateKind::Revenue]);
@@ -169,6 +173,7 @@ fn rate(kind: RateKind, row: &pb::Figures, has_delivery_reports: bool) -> pb::Ra
         RateKind::OpenedByPeople => (row.opened_by_people, arrived),
         RateKind::OpenedByMachines => (row.opened_by_machines, arrived),
         RateKind::Clicked => (row.clicked, arrived),
+        RateKind::ClickedByMachines => (row.clicked_by_machines, arrived),
         RateKind::Unsubscribed => (row.unsubscribed, arrived),
         RateKind::Complained => (row.complained, arrived),
         RateKind::Goals => (row.goals, arrived),

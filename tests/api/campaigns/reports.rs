@@ -70,49 +70,16 @@ pub(super) fn assert_shows(text: &str, expected: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn opens_by_people_and_by_machines_are_counted_apart_whatever_the_channel_ignores() {
-    for ignores_machines in [false, true] {
-        let mut shop = CampaignFixture::start().await;
-        shop.apply(&format!("{{kind: Channel, id: email, type: email, ignore_machines: {ignores_machines}}}")).await;
-        shop.add(&["ada@gmail.com", "bob@gmail.com", "cy@icloud.com", "dan@example.org", "eve@hotmail.com"]).await;
-        let goal = "goal: {status: opened, ignore_machines: true, within: 1d}";
-        shop.apply(&journey("news", &format!("{NOW}, {goal}"))).await;
-        shop.sent_by("02T10:00").await;
-        // The email stays with the provider that it went to.
-        shop.caller.run("event send ada --trait email=ada@gmx.de").await;
-        for customer in ["ada", "cy"] {
-            shop.report(customer, "news", "opened --machine").await;
-        }
-        shop.crash().await;
-        shop.report("ada", "news", "opened").await;
-        shop.report("bob", "news", "clicked --detail https://shop.example/tea?for=bob").await;
-        shop.report("bob", "news", "opened --machine").await;
-        shop.report("eve", "news", "bounced").await;
-
-        assert_shows(
-            &shop.words("broadcast report news").await,
-            &[
-                "not bounced 4 5 80.00%",
-                "opened by people 2 4 50.00%",
-                "opened by machines 1 4 25.00%",
-                "https://shop.example/tea 1",
-                "gmail 2 100.00% 0.00% 50.00% 0.00% 0.00% icloud 1 0.00% 100.00%",
-                "outlook 1 0.00% 0.00% 0.00% 100.00% (high) 0.00% other 1",
-            ],
-        );
-        assert_eq!(shop.json("broadcast report news").await["figures"]["goals"], 2);
-        assert_shows(&shop.words("journey stats news --by mailbox-provider").await, &["news at icloud - 1"]);
-        assert_shows(
-            &shop.page("journey?id=news").await,
-            &[
-                "Opened 50.0 % 2 people, without machines",
-                "1 by machines only",
-                "1 did not open",
-                "Outlook, Hotmail: above the safe rate, with 1 bounce.",
-            ],
-        );
-        assert_eq!(shop.send_again("unopened", "", "02T11:00").await, ["dan"]);
-        assert_eq!(shop.send_again("unread", "&machines=1", "02T12:00").await, ["cy", "dan"]);
+async fn opens_by_people_and_by_machines_are_counted_apart() {
+    let mut shop = CampaignFixture::start().await;
+    shop.add(&["ada@gmail.com", "bob@gmail.com", "cy@icloud.com", "dan@example.org", "eve@hotmail.com"]).await;
+    let goal = "goal: {status: opened, within: 1d}";
+    shop.apply(&journey("news", &format!("{NOW}, {goal}"))).await;
+    shop.sent_by("02T10:00").await;
+    // The email stays with the provider that it went to.
+    shop.caller.run("event send ada --trait email=ada@gmx.de").await;
+    for customer in ["ada", "cy"] {
+        shop.report(customer, "news", "opened --machine").await;
     }
     shop.crash().await;
     shop.report("ada", "news", "opened").await;

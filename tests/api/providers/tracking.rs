@@ -6,6 +6,9 @@ use super::account::{FakeAccount, body};
 use super::fixture::{PUBLIC_URL, ProviderFixture, unique_id};
 use crate::harness::{eventually, track};
 
+const TEST_CLOCK: &str = "\n[clock]\ntest_start = '2026-03-02T09:00:00Z'";
+const BROWSER: [&str; 2] = ["--user-agent", "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"];
+
 const DOCUMENTS: &str = r#"
 {kind: Purpose, id: analytics, legal_basis: consent}
 ---
@@ -21,7 +24,7 @@ track: {opens: true, clicks: true, consent: analytics}
 #[tokio::test(flavor = "multi_thread")]
 async fn consenting_customers_are_tracked_by_tamper_proof_links() {
     let accounts = [FakeAccount::start("resend").await];
-    let fixture = ProviderFixture::start(1, &accounts, "").await;
+    let fixture = ProviderFixture::start(1, &accounts, TEST_CLOCK).await;
     let [resend] = &accounts;
     fixture.operator.apply(DOCUMENTS).await;
     let says = async |customer, status: &str| {
@@ -46,16 +49,17 @@ async fn consenting_customers_are_tracked_by_tamper_proof_links() {
     says("cleo", "denied").await;
     let [page, unsubscribe, image] = &ada[..] else { panic!("{ada:?}") };
     assert!(unsubscribe.starts_with("/unsubscribe/") && !page.contains("shop"), "{ada:?}");
-    for (link, words) in [(&withdrawn[0], &[][..]), (page, &["--head"])] {
+    fixture.operator.run("cluster advance-clock 2026-03-02T09:01:00Z").await;
+    for (link, words) in [(&withdrawn[0], &BROWSER[..]), (page, &["--head"])] {
         let reply = fixture.visit(1, link, words).await;
         assert_eq!((reply.status, reply.header("location")), (302, Some("https://shop.example/th%C3%A9?a=1&b=2")));
     }
-    let reply = fixture.visit(1, image, &["--output", "/dev/null"]).await;
+    let reply = fixture.visit(1, image, &[BROWSER, ["--output", "/dev/null"]].concat()).await;
     assert_eq!((reply.header("content-type"), reply.header("cache-control")), (Some("image/gif"), Some("no-store")));
     eventually("the open", async || fixture.newest("ada").await.open_time).await;
     assert_eq!((fixture.newest("ada").await.click_time, fixture.newest("cleo").await.click_time), (None, None));
 
-    fixture.visit(1, page, &[]).await;
+    fixture.visit(1, page, &BROWSER).await;
     eventually("the click", async || fixture.newest("ada").await.click_time).await;
     let stats: serde_json::Value =
         fixture.operator.run("journey stats resend --by step -o json").await.parse().unwrap();
@@ -82,10 +86,10 @@ async fn repeated_opens_are_recorded_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_channel_can_ignore_clicks_by_machines() {
+async fn a_click_by_a_machine_only_proves_the_delivery() {
     let accounts = [FakeAccount::start("resend").await];
-    let fixture = ProviderFixture::start(1, &accounts, "\n[clock]\ntest_start = '2026-03-02T09:00:00Z'").await;
-    let channel = "{kind: Channel, id: resend, type: email, providers: [resend], ignore_machines: true}";
+    let fixture = ProviderFixture::start(1, &accounts, TEST_CLOCK).await;
+    let channel = "{kind: Channel, id: resend, type: email, providers: [resend]}";
     fixture.operator.apply(&format!("{DOCUMENTS}---\n{channel}")).await;
     fixture
         .ingest(vec![track("ada", "yes", "Consent Changed", &json!({"purpose": "analytics", "status": "granted"}))])
@@ -99,9 +103,8 @@ async fn a_channel_can_ignore_clicks_by_machines() {
         .nth(1)
         .unwrap()
         .replace(PUBLIC_URL, "");
-    let browser = ["--user-agent", "Mozilla/5.0 (X11; Linux x86_64) Firefox/140.0"];
 
-    assert_eq!(fixture.visit(1, &link, &browser).await.status, 302);
+    assert_eq!(fixture.visit(1, &link, &BROWSER).await.status, 302);
     eventually("the delivery", async || fixture.newest("ada").await.deliver_time).await;
     fixture.operator.run(&format!("message report ada {id} clicked --machine")).await;
     assert_eq!(fixture.newest("ada").await.open_time, None);
@@ -111,6 +114,6 @@ async fn a_channel_can_ignore_clicks_by_machines() {
     assert_eq!(fixture.operator.run("customer timeline ada").await.matches("(machine click)").count(), 1);
 
     fixture.operator.run("cluster advance-clock 2026-03-02T09:01:00Z").await;
-    fixture.visit(1, &link, &browser).await;
+    fixture.visit(1, &link, &BROWSER).await;
     eventually("the click", async || fixture.newest("ada").await.click_time).await;
 }

@@ -70,8 +70,8 @@ impl MessageService {
         found.await.map_err(QueryError::internal)
     }
 
-    /// Returns the report, and the open or click in it if a machine has caused that. If its channel ignores machines,
-    /// the report only proves the delivery. `None` if that is already recorded.
+    /// Returns the report, and the open or click in it if a machine has caused that. Such a report only proves
+    /// the delivery. `None` if that is already recorded.
     pub(super) async fn recognise_machine(
         &self,
         mut report: OutcomeReport,
@@ -92,9 +92,7 @@ impl MessageService {
         }
         let is_open = matches!(report.status, MessageStatus::Opened | MessageStatus::Clicked);
         let caused = (is_machine && is_open).then_some(report.status);
-        let library = self.definitions.newest();
-        let channel = library.current().taxonomy.channels.get(&send.kind.channel);
-        if caused.is_none() || !channel.is_some_and(|channel| channel.ignore_machines) {
+        if caused.is_none() {
             return Ok(Some((report, caused)));
         }
         let customer = report.customer.clone();

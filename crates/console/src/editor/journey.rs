@@ -147,11 +147,7 @@ pub(super) fn goal(form: &DocumentForm<'_>) -> Html {
     let goal = &form.tree["goal"];
     let within = goal["within"].as_str().unwrap_or("7d");
     let status = |label, status| {
-        let mut counted = json!({"status": status, "within": within});
-        if status == "opened" {
-            counted["ignore_machines"] = true.into();
-        }
-        let command = EditorCommand::Set("goal".to_owned(), counted);
+        let command = EditorCommand::Set("goal".to_owned(), json!({"status": status, "within": within}));
         (label, goal["status"] == status, command)
     };
     let is_event = goal["revenue"] != true && goal.get("status").is_none();
@@ -169,13 +165,10 @@ pub(super) fn goal(form: &DocumentForm<'_>) -> Html {
                 (form.name(FieldCodec::PropertyName, "goal.value", "Property with its value", "properties"))
             }
         }
-        @if goal["status"] == "opened" { p.hint {
-            @if goal["ignore_machines"] == true { "Opens by scanners and privacy proxies do not count." }
-            @else { "Opens by scanners and privacy proxies count too, unless the channel ignores them." }
-        } }
+        @if goal["status"] == "opened" { p.hint { "Opens by scanners and privacy proxies do not count." } }
         div.row { (form.duration("goal.within", "Counts within")) (form.text(FieldCodec::Percent, "holdout.share", "Hold out, in %")) }
         p.hint { "Customers who are held out get nothing, which shows what the messages cause." }
-        (form.unshown_fields("goal", "event where match within revenue value status ignore_machines"))
+        (form.unshown_fields("goal", "event where match within revenue value status"))
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) fn add(draft: &mut EditorDraft, file: &str) -> Result<(), NotEditable
     let goal = match journey.get("goal") {
         Some(goal) => goal.clone(),
         None if content["track"]["opens"] == true => {
-            json!({"status": "opened", "ignore_machines": true, "within": "7d"})
+            json!({"status": "opened", "within": "7d"})
         }
         None => json!({"event": "", "within": "7d"}),
     };

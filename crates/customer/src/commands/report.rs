@@ -27,6 +27,9 @@ use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
 use crate::{AnalyticsState, CommandResponse, HistoryInput};
 
+/// Stands for any link that a machine has followed, among the links that were clicked in a message.
+const MACHINE_CLICK: &str = "";
+
 /// The fields of [`CustomerCommand::Report`](crate::CustomerCommand::Report).
 #[derive(Debug, Clone)]
 pub(crate) struct ReportArgs {
@@ -82,6 +85,9 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Res
     );
     if status == MessageStatus::Clicked {
         count_click(turn, send, &report.detail);
+    }
+    if report.by_machine == Some(MessageStatus::Clicked) && turn.supports(DataFormat::MACHINE_CLICKS) {
+        count_once(turn, send, MACHINE_CLICK, CounterKind::ClickedByMachine);
     }
     if can_decide {
         pass::react(turn, Stimulus::FactsChanged);
@@ -145,7 +151,10 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
         let is_new = |status: &MessageStatus| {
             send.reached_at(*status).is_some() && before.as_ref().is_some_and(|it| it.reached_at(*status).is_none())
         };
-        let statuses: Vec<_> = MessageStatus::REPORTED.into_iter().filter(is_new).collect();
+        // A message that was stored as opened may have been opened only by a machine.
+        let counts = |status: &MessageStatus| {
+            if *status == MessageStatus::Opened { change.is_first_by_person } else { is_new(status) }
+        };
         if reported.changed || change.is_first_by_person {
             goals::observe_report(
                 turn,

@@ -38,7 +38,8 @@ pub struct ChannelDocument {
     pub cost_per: Option<CostPer>,
     /// If `true`, an open or a click by a scanner or a privacy proxy only counts as a delivery.
     #[serde(default)]
-    pub ignore_machines: bool,
+    #[schemars(skip)]
+    pub ignore_machines: Option<bool>,
 }
 
 /// What a channel charges for.

@@ -33,10 +33,10 @@ pub struct GoalDocument {
     /// The id of the only message step whose status counts. Requires `status`. By default all steps count.
     #[serde(default)]
     pub message: Option<StepId>,
-    /// Whether an open counts only if a person made it, and not a scanner or a privacy proxy. Requires
-    /// `status: opened`.
+    /// It has no effect, but is part of the design of stored experiments, so removing it restarts their verdicts.
     #[serde(default)]
-    pub ignore_machines: bool,
+    #[schemars(skip)]
+    pub ignore_machines: Option<bool>,
     /// How long after entry the goal counts, even if the enrolment has ended. By default it only counts while the
     /// enrolment is active. Experiments need it: an A/B test observes each participant for this long after the split.
     #[serde(default)]

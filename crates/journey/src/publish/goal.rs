@@ -17,9 +17,8 @@ use crate::text::path::DocumentPath;
 /// Compiles a goal, and reports its errors.
 pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Option<Goal> {
     let path = DocumentPath::root().field("goal");
-    if goal.ignore_machines && goal.status != Some(MessageStatus::Opened) {
-        let message = "`ignore_machines` needs `status: opened`: for clicks, set `ignore_machines` on the channel";
-        cx.error(&path.field("ignore_machines"), message);
+    if goal.ignore_machines == Some(false) {
+        cx.reporter.refuse_machines(&path);
     }
     if goal.revenue {
         cx.reporter.add_reference(
@@ -36,7 +35,7 @@ pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Optio
         }
         (None, Some(status)) if goal.filter.is_none() && goal.matching.is_none() => {
             check_status(status, goal.message.as_ref(), &path, cx);
-            Some(GoalTrigger::Status { status, step: goal.message.clone(), ignores_machines: goal.ignore_machines })
+            Some(GoalTrigger::Status { status, step: goal.message.clone() })
         }
         _ => {
             let message = "a goal needs either `event`, optionally with `where` and `match`, or `status`, \

@@ -31,6 +31,9 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, errors: &
                 if let Some(message) = chat_trait_error(channel) {
                     reporter.add(&root.field("trait"), message);
                 }
+                if channel.ignore_machines == Some(false) {
+                    reporter.refuse_machines(&root);
+                }
                 taxonomy.channels.insert(channel.id.clone(), compile_channel(channel));
             }
             _ => (),

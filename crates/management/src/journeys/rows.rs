@@ -63,6 +63,7 @@ pub(super) fn to_pb(
             CounterKind::Unvalued(UnvaluedReason::UnknownCurrency) => row.unknown_currencies = all.count,
             CounterKind::Opened(OpenedBy::Person) => row.opened_by_people = all.count,
             CounterKind::Opened(OpenedBy::Machine) => row.opened_by_machines = all.count,
+            CounterKind::ClickedByMachine => row.clicked_by_machines = all.count,
             CounterKind::Unknown => row.unknown = all.count,
             CounterKind::Held(reason) => row.held.push(named(reason)),
             CounterKind::NotSent(reason) => row.not_sent.push(named(reason)),
@@ -171,9 +172,9 @@ pub(crate) fn add(row: &mut pb::Figures, more: pb::Figures) {
         };
     }
     add!(
-        entered goals goal_value waiting stuck asking queued decided sent delivered opened clicked replied bounced complained
-        undelivered unsubscribed underway dead unknown sending_cost step_cost missing_values unknown_currencies
-        opened_by_people opened_by_machines;
+        entered goal_value waiting stuck asking queued decided sent delivered opened clicked replied bounced complained
+        undelivered unsubscribed underway dead unknown sending_cost step_cost
+        opened_by_people opened_by_machines clicked_by_machines;
         refused left exited held not_sent still_not_sent held_now links held_by
     );
     add_credit(&mut row.first_touch, more.first_touch);

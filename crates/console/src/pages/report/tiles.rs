@@ -13,7 +13,7 @@ pub(super) fn render(view: &ReportView<'_>) -> Html {
     html! { @if !view.report.rates.is_empty() {
         section.sheet.rates aria-label="Results" {
             (opened(view))
-            (of_people(view, RateKind::Clicked, "Clicked"))
+            (clicked(view))
             (orders(view))
             (revenue(view))
             (delivered(view))
@@ -28,6 +28,16 @@ fn opened(view: &ReportView<'_>) -> Html {
     match RateKind::OpenedByPeople.find(&view.report.rates) {
         Some(rate) => share("Opened", rate, &format!("{}, without machines", people(rate.count))),
         None => of_people(view, RateKind::Opened, "Opened"),
+    }
+}
+
+fn clicked(view: &ReportView<'_>) -> Html {
+    let rates = &view.report.rates;
+    match RateKind::Clicked.find(rates).zip(RateKind::ClickedByMachines.find(rates)) {
+        Some((rate, machines)) => {
+            share("Clicked", rate, &format!("{}, without {} by machines", people(rate.count), machines.count))
+        }
+        None => of_people(view, RateKind::Clicked, "Clicked"),
     }
 }
 

@@ -86,6 +86,7 @@ layout_enum!(CounterKind {
     38 => NotSentCause(cause),
     39 => Delivery { provider, start, outcome },
     40 => Queued,
+    41 => ClickedByMachine,
 });
 layout_enum!(DeliveryOutcome { 1 => Sent, 2 => Undelivered, 3 => Bounced, 4 => Complained, 5 => Delivered });
 

@@ -67,7 +67,7 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
         non_empty_table(["GROUP", "ENTERED", "WAITING", "EXITED", "GOALS", "VALUE"], enrolments),
         non_empty_table(prepend(&"GROUP", &MESSAGE_COLUMNS.map(|(heading, _)| heading)), messages),
         non_empty_table(
-            ["GROUP", "OPENED BY PEOPLE", "ONLY BY MACHINES"],
+            ["GROUP", "OPENED BY PEOPLE", "ONLY BY MACHINES", "CLICKED BY MACHINES"],
             rows.iter().filter_map(|(name, row)| opens(name, row)),
         ),
         non_empty_table(["GROUP", "OUTCOME", "REASON OR BRANCH", "COUNT"], reasons),
@@ -83,8 +83,9 @@ pub(super) fn text(stats: &pb::StatsResponse) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-fn opens(name: &str, row: &pb::Figures) -> Option<[String; 3]> {
-    (row.opened_by_machines > 0).then(|| [name.to_owned(), cell(row.opened_by_people), cell(row.opened_by_machines)])
+fn opens(name: &str, row: &pb::Figures) -> Option<[String; 4]> {
+    let [people, machines, clicks] = [row.opened_by_people, row.opened_by_machines, row.clicked_by_machines].map(cell);
+    (row.opened_by_machines + row.clicked_by_machines > 0).then(|| [name.to_owned(), people, machines, clicks])
 }
 
 fn costs(name: &str, row: &pb::Figures) -> Option<[String; 3]> {
