@@ -42,7 +42,7 @@ fn trials_and_stopwatches_match_golden_bytes() {
         cohorts: vec![(EnrolmentId(7), segments)],
         stopwatches: [(("reopened".parse().unwrap(), "t-1".parse().ok()), stopwatch)].into(),
         clicks: vec![(SendId(9), "https://shop.example/new".to_owned())],
-        orders: Vec::new(),
+        ..AnalyticsState::default()
     };
     let (customer, decision) = with_only(&enrolments);
     let written = crate::new_section_rows(&customer, &decision);
@@ -100,9 +100,7 @@ pub(crate) fn check_statistics(counters: impl Iterator<Item = (StatsScope, Count
     let mut rows = vec![records::journal_write(1, &entry)];
     shard.write(&rows).unwrap();
     rows.extend(
-        records::fold_journal(&*shard, &StatsCalendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH })
-            .unwrap()
-            .writes,
+        records::fold_journal(&*shard, &StatsCalendar::new(TimeZone::UTC, Timestamp::UNIX_EPOCH)).unwrap().writes,
     );
     let written: Vec<_> = rows.iter().map(text).collect();
     assert_eq!(written, golden(name, &written));

@@ -65,7 +65,7 @@ fn entry(calendar: &StatsCalendar) -> StatsJournalEntry {
 
 #[test]
 fn statistics_match_golden_bytes() {
-    let calendar = StatsCalendar { zone: TimeZone::UTC, now: "2026-01-01T10:20:00Z".parse().unwrap() };
+    let calendar = StatsCalendar::new(TimeZone::UTC, "2026-01-01T10:20:00Z".parse().unwrap());
     let written = [
         records::journal_write(1, &entry(&calendar)),
         records::gauge_coverage_write(Some(GaugeCoverage::Complete)),

@@ -54,6 +54,11 @@ pub(crate) fn decision_settings(
         capabilities: capabilities.clone(),
         default_country: default_country.map(str::to_owned),
         merge: topology.merge.clone(),
+        former_zones: topology
+            .former_zones
+            .iter()
+            .filter_map(|(name, until)| Some((baton_model::time::zone(name)?, *until)))
+            .collect(),
         format: DataFormat(cluster.format),
         ..DecisionSettings::default()
     };

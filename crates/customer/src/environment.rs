@@ -12,6 +12,7 @@ use baton_model::kill_switch::KillSwitchScope;
 use baton_model::kill_switch::{KillSwitch, LiftedSwitch};
 use baton_model::profile::SendingPause;
 use baton_model::text_id::{ChannelId, JourneyId};
+use baton_stats::StatsCalendar;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
@@ -37,6 +38,8 @@ pub struct DecisionSettings {
     pub fallback_zone: TimeZone,
     /// The name of [`DecisionSettings::fallback_zone`].
     pub fallback_zone_name: String,
+    /// The [former zones](StatsCalendar::former_zones) of statistics.
+    pub former_zones: Vec<(TimeZone, Timestamp)>,
     /// Events older than this trigger nothing.
     pub trigger_max_age: SignedDuration,
     /// How long a `message_id` alone makes an event a duplicate.
@@ -85,12 +88,25 @@ pub struct DecisionSettings {
     pub evaluates_all_rules: bool,
 }
 
+impl DecisionSettings {
+    /// Returns the zone that the days of statistics and budgets have at an instant.
+    pub fn zone_at(&self, at: Timestamp) -> &TimeZone {
+        baton_stats::zone_at(&self.former_zones, &self.fallback_zone, at)
+    }
+
+    /// Returns the calendar of statistics at `now`.
+    pub fn calendar(&self, now: Timestamp) -> StatsCalendar {
+        StatsCalendar { zone: self.fallback_zone.clone(), former_zones: self.former_zones.clone(), now }
+    }
+}
+
 impl Default for DecisionSettings {
     fn default() -> Self {
         let days = |days: i64| SignedDuration::from_hours(24 * days);
         Self {
             fallback_zone: TimeZone::UTC,
             fallback_zone_name: "UTC".to_owned(),
+            former_zones: Vec::new(),
             trigger_max_age: days(1),
             dedup_retention: days(7),
             history_retention: days(400),

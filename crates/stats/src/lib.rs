@@ -33,6 +33,6 @@ pub use experiment::{ArmFinding, ArmTotals, ExperimentMetric, Lift, StratifiedEx
 pub use histogram::{BucketBound, DURATION_BOUNDS, NUMBER_BOUNDS};
 pub use journal::{OTHER_LABELS, StatsDepth, StatsJournalEntry, StatsPageKey, pages};
 pub use mailbox::MailboxProvider;
-pub use period::{StatsCalendar, StatsPeriod, TimeGrain};
+pub use period::{StatsCalendar, StatsPeriod, TimeGrain, zone_at};
 pub use table::{StatsCell, StatsGrouping, StatsQuery, StatsRowKey, StatsTable};
 pub use verdict::{AnalysisOptions, ArmConclusion, ArmVerdict, ExperimentAnalysis};

@@ -37,14 +37,27 @@ pub enum StatsPeriod {
 pub struct StatsCalendar {
     /// The cluster's time zone.
     pub zone: TimeZone,
+    /// The zones that the cluster had before, oldest first, each with the instant at which the next took over.
+    pub former_zones: Vec<(TimeZone, Timestamp)>,
     /// The current time.
     pub now: Timestamp,
 }
 
+/// Returns the zone that applies at an instant: one of the [former ones](StatsCalendar::former_zones), or else the
+/// `present` one.
+pub fn zone_at<'z>(former: &'z [(TimeZone, Timestamp)], present: &'z TimeZone, at: Timestamp) -> &'z TimeZone {
+    former.iter().find(|(_, until)| at < *until).map_or(present, |(zone, _)| zone)
+}
+
 impl StatsCalendar {
-    /// The day of an instant.
+    /// Creates the calendar of a cluster that has always had this zone.
+    pub fn new(zone: TimeZone, now: Timestamp) -> Self {
+        Self { zone, former_zones: Vec::new(), now }
+    }
+
+    /// The day of an instant, in the zone that applied then.
     pub fn day(&self, at: Timestamp) -> Date {
-        self.zone.to_datetime(at).date()
+        zone_at(&self.former_zones, &self.zone, at).to_datetime(at).date()
     }
 
     /// The period in which an instant lies.
@@ -111,7 +124,7 @@ mod tests {
             // This day begins at 01:00, because daylight saving time skips midnight.
             ("America/Santiago", "2024-09-08T12:10:00Z", "2024-09-08T12:00:00Z", "2024-09-08T04:00:00Z"),
         ] {
-            let calendar = StatsCalendar { zone: baton_model::time::zone(zone).unwrap(), now: at.parse().unwrap() };
+            let calendar = StatsCalendar::new(baton_model::time::zone(zone).unwrap(), at.parse().unwrap());
             let start = |grain| calendar.start(calendar.period(grain, calendar.now)).unwrap().to_string();
             assert_eq!([start(TimeGrain::Hour), start(TimeGrain::Day)], [hour, day], "{zone} {at}");
         }

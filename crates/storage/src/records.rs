@@ -54,6 +54,7 @@ mod failures;
 pub mod fan_outs;
 pub mod feed;
 pub mod fit_tables;
+pub mod former_zones;
 mod head;
 mod history;
 mod identity;

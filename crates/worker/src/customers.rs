@@ -103,7 +103,7 @@ impl LocalCustomers {
 
     /// Returns the calendar of the cluster's time zone, which statistics and daily jobs use.
     pub fn calendar(&self) -> StatsCalendar {
-        StatsCalendar { zone: self.settings().fallback_zone, now: self.clock.now() }
+        self.settings().calendar(self.clock.now())
     }
 
     /// Returns the environment that a decision would have now.

@@ -119,8 +119,7 @@ impl ShardContext {
 
     /// Returns the shard time with the cluster's fallback time zone.
     pub(crate) fn calendar(&self) -> StatsCalendar {
-        let zone = self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).fallback_zone.clone();
-        StatsCalendar { zone, now: self.now() }
+        self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).calendar(self.now())
     }
 
     /// Returns the monotonic time that deadlines and retries use.

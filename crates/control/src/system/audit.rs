@@ -140,6 +140,7 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         retention,
         rebuilds,
         system_rebuild,
+        former_zones: _,
         job_runs: _,
         archive: _,
         archive_check: _,

@@ -86,6 +86,8 @@ pub struct Topology {
     pub merge: baton_model::identity::MergeSettings,
     /// When inactive customers are erased.
     pub retention: baton_model::erasure::CustomerRetention,
+    /// The time zones that statistics had before the present one.
+    pub former_zones: baton_storage::records::former_zones::FormerZones,
     /// The latest rebuild (recovery from one surviving replica) of each shard that has had one.
     pub rebuilds: BTreeMap<ShardId, RebuildRecord>,
     /// The latest rebuild of the system group or the suppression list.
@@ -278,6 +280,7 @@ impl SystemGroup {
                 scrubs: scrubs(records)?,
                 merge: baton_storage::records::merges::settings(records)?,
                 retention: baton_storage::records::expiry::settings(records)?,
+                former_zones: baton_storage::records::former_zones::former_zones(records)?,
                 rebuilds: rebuilds(records)?.into_iter().map(|rebuild| (rebuild.shard, rebuild)).collect(),
                 system_rebuild: system_rebuild(records)?,
                 job_runs: job_runs(records)?,

@@ -430,7 +430,7 @@ fn charge(turn: &Turn<'_>, send: &OutboundMessage) -> Option<BudgetCharge> {
     let is_paid = sends
         .any(|other| (&other.kind.step, other.visit) == (&send.kind.step, send.visit) && other.counted_at().is_some());
     let cost = if is_paid { sending } else { sending.plus(step) };
-    let account = budget.account(&send.kind.journey, turn.at, &settings.fallback_zone);
+    let account = budget.account(&send.kind.journey, turn.at, settings.zone_at(turn.at));
     (cost > Money::ZERO).then_some(BudgetCharge { account, budget, cost })
 }
 

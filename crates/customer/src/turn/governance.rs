@@ -54,7 +54,7 @@ impl Turn<'_> {
             },
             zone: zone.get().unwrap_or(&settings.fallback_zone),
             zone_assumed: zone.get().is_none(),
-            cluster_zone: &settings.fallback_zone,
+            cluster_zone: settings.zone_at(self.at),
             erased: false,
             cluster: settings.lineage.unwrap_or(self.environment.cluster),
             format: settings.format,

@@ -1,6 +1,9 @@
 //! The settings that are equal on every node.
 
+use std::sync::Arc;
+
 use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
 use baton_control::system::update::requests::SettingsChange;
 use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
@@ -85,7 +88,19 @@ impl ClusterService {
         let definitions = &self.definitions;
         definitions.load().await.map_err(ClusterError::unavailable)?;
         let fits = |history| definitions.check_history(history);
-        self.system.administer(call, |placing| placing.set_settings(change, fits)).await?;
+        let is_new_zone = |zone: &String| self.settings().is_ok_and(|present| present.fallback_zone != *zone);
+        // Until there is something to count, the zone also applies to the past, whose events may yet be imported.
+        let set = Arc::clone(definitions.newest().current());
+        let is_counting = !set.journeys.is_empty() || !set.measures.is_empty();
+        let keeps_zone = change.fallback_zone.as_ref().is_some_and(is_new_zone) && is_counting;
+        let now = self.clock.now();
+        let update = |update: &mut TopologyUpdate| {
+            if keeps_zone {
+                update.keep_zone_until_midnight(now);
+            }
+            update.set_settings(change, fits)
+        };
+        self.system.administer(call, update).await?;
         self.settings()
     }
 }

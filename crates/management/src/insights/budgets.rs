@@ -16,8 +16,9 @@ impl InsightService {
         let calendar = self.0.customers.calendar();
         let mut all = Vec::new();
         for (id, budget) in library.current().journeys.iter().filter_map(|(id, journey)| Some((id, journey.budget?))) {
-            let account = budget.account(id, calendar.now, &calendar.zone);
-            let times = budget.period(calendar.now, &calendar.zone);
+            let zone = baton_stats::zone_at(&calendar.former_zones, &calendar.zone, calendar.now);
+            let account = budget.account(id, calendar.now, zone);
+            let times = budget.period(calendar.now, zone);
             let held = rows.iter().filter(|row| row.journey == id.as_str()).flat_map(|row| &row.held_now);
             all.push(pb::BudgetUse {
                 journey: id.to_string(),

@@ -133,6 +133,8 @@ kinds! {
     ErasedMessage = 0x55,
     /// The latest rebuild of the system group and the suppression list, in the system group.
     SystemRebuild = 0x56,
+    /// The time zones that statistics had before the present one, in the system group.
+    FormerZones = 0x57,
     /// The restore of the cluster, in the system group.
     Restoration = 0x58,
     /// The schedule and progress of scrubs, in the system group.
@@ -483,6 +485,7 @@ impl RowKind {
             | Self::Incarnation
             | Self::EndedFanOut
             | Self::CodeCursor
+            | Self::FormerZones
             | Self::RestoreSource => impersonal(BackupInclusion::Omitted),
             Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention => {
                 impersonal(BackupInclusion::ArchiveOnly)
@@ -547,6 +550,7 @@ impl RowKind {
             | Self::Scrubs
             | Self::MergeSettings
             | Self::Retention
+            | Self::FormerZones
             | Self::Budget
             | Self::Proposal
             | Self::ProposalDetails

@@ -97,6 +97,7 @@ fn personal_part(key: &[u8]) -> PersonalPart {
         | RowKind::Scrubs
         | RowKind::MergeSettings
         | RowKind::Retention
+        | RowKind::FormerZones
         | RowKind::Budget
         | RowKind::CodeCursor
         | RowKind::UnlistedOptOuts

@@ -3,8 +3,10 @@
 use baton_config::ClusterConfig;
 use baton_config::check::cluster as check;
 use baton_model::erasure::CustomerRetention;
+use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_ports::errors::ClusterError;
+use baton_storage::records::former_zones::former_zones_write;
 use baton_storage::records::scrubs::scrubs_write;
 use baton_storage::records::{cluster_write, expiry, merges};
 use baton_wire::cause;
@@ -15,6 +17,7 @@ use super::{TopologyUpdate, refused};
 use crate::definitions::LoadDefinitionsError;
 use crate::settings::days;
 
+const FORMER_ZONES_MAX: usize = 100;
 const ERASE_DAYS_MAX: u32 = 90;
 const RETENTION_DAYS_MAX: u32 = 3_660;
 
@@ -89,6 +92,25 @@ impl TopologyUpdate {
         cluster.records_days = settings.records_days;
         self.writes.push(cluster_write(cluster));
         Ok(())
+    }
+
+    /// Keeps the present time zone for the statistics until its next midnight. `now` is customer time. Call it before
+    /// the zone is changed.
+    pub fn keep_zone_until_midnight(&mut self, now: Timestamp) {
+        let Some(cluster) = &self.topology.cluster else { return };
+        let zone = baton_model::time::zone(&cluster.fallback_zone);
+        let midnight =
+            zone.and_then(|zone| now.to_zoned_datetime(zone).tomorrow().and_then(|day| day.start_of_day()).ok());
+        let zones = &mut self.topology.former_zones;
+        // If an earlier change is still waiting for midnight, the present zone has never applied.
+        let has_applied = zones.last().is_none_or(|(_, until)| *until <= now);
+        if let Some(midnight) =
+            midnight.filter(|_| has_applied && DataFormat(cluster.format) >= DataFormat::FORMER_ZONES)
+        {
+            zones.push((cluster.fallback_zone.clone(), midnight.timestamp()));
+            zones.drain(..zones.len().saturating_sub(FORMER_ZONES_MAX));
+            self.writes.push(former_zones_write(zones));
+        }
     }
 
     /// Starts a scrub (the removal of erased data from disk) ahead of schedule. `now` is customer time, in which

@@ -105,7 +105,7 @@ impl InMemoryCluster {
 
     /// The journey's experiment, and what the review finds.
     pub fn review(&self) -> (pb::Experiment, Vec<ProposedFinding>) {
-        let calendar = StatsCalendar { zone: TimeZone::UTC, now: self.now };
+        let calendar = StatsCalendar::new(TimeZone::UTC, self.now);
         let journey = Arc::clone(&self.library.current().journeys["offer"]);
         let version = self.library.last_changed(&journey.id, self.library.current().version);
         let mut selected = [AwaitedEvents::Orders, AwaitedEvents::OrdersAndRefunds]

@@ -80,7 +80,7 @@ impl JourneyService {
                 .await?;
             customers = customers.max(stats.customers);
         }
-        let zone = &snapshot.settings.fallback_zone;
+        let zone = snapshot.settings.zone_at(snapshot.at);
         let current = budget.account(id, snapshot.at, zone);
         let account = current.clone();
         let spent =

@@ -65,7 +65,7 @@ impl Fixture {
 }
 
 fn berlin_calendar(now: &str) -> StatsCalendar {
-    StatsCalendar { zone: baton_model::time::zone("Europe/Berlin").unwrap(), now: now.parse().unwrap() }
+    StatsCalendar::new(baton_model::time::zone("Europe/Berlin").unwrap(), now.parse().unwrap())
 }
 
 /// Returns a query over the last `days` days (0 for no limit), grouped by `time`.
