@@ -119,7 +119,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let outcome = if detailed {
                 deadline.run(self.journeys.dry_run(request)).await?
             } else {
-                deadline.run(self.definitions.apply(&request)).await?
+                deadline.run(self.journeys.apply(request)).await?
             };
             let response = match outcome {
                 Ok(ApplyReport { changed, consequences, .. }) => {

@@ -107,6 +107,22 @@ impl StoredVersions {
         Ok(catalogs)
     }
 
+    /// Returns the currency of the last `Revenue` document up to `version`.
+    pub(super) fn last_currency(
+        &self,
+        library: &DefinitionsLibrary,
+        version: DefinitionsVersion,
+    ) -> Result<Option<String>, StoredDocumentsError> {
+        let newest = self.read(|records| {
+            let mut all = revisions(records, DocumentKind::Revenue.name(), "default", DefinitionsVersion(0)..=version);
+            Ok(all.next().transpose()?)
+        })?;
+        let Some(newest) = newest else { return Ok(None) };
+        let last = if newest.is_deletion() { DefinitionsVersion(newest.version.0 - 1) } else { version };
+        let set = library.load(last).map_err(|error| StoredDocumentsError::Invalid(error.to_string()))?;
+        Ok(set.and_then(|set| Some(set.revenue.as_ref()?.currency.clone())))
+    }
+
     /// Tries twice, because a snapshot of the group may replace the rows during a read.
     fn read<T>(
         &self,

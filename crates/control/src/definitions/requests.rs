@@ -45,6 +45,8 @@ pub struct ApplyRequest {
     pub let_finish: bool,
     /// The broadcasts that are known to be finished. Deleting any other cancels it.
     pub finished: BTreeSet<String>,
+    /// Revenue may have been counted, so its currency must stay.
+    pub has_revenue: bool,
     /// A change of a broadcast's state.
     pub broadcast: Option<(JourneyId, BroadcastAction)>,
     /// The documents are only compiled for a preview, in which a link may still be a placeholder.

@@ -107,6 +107,9 @@ impl DefinitionStore {
         let checked = with_users_of_values(&changed, &affected_documents, before, history);
         let mut refusals = check_refusals(&checked, &compiled.definitions, before, history).err().unwrap_or_default();
         refusals.retain(|refusal| !request.is_preview || refusal.code != DiagnosticCode::PlaceholderLink);
+        if request.has_revenue {
+            refusals.extend(self.currency_refusal(&checked, &compiled.definitions, version).await?);
+        }
         if !refusals.is_empty() {
             return Err(invalid(&refusals));
         }
@@ -180,6 +183,28 @@ impl DefinitionStore {
         let published = self.named_views(submitted.iter().map(Document::name).collect(), version).await?;
         let differs = |new: &&Document| published.get(&new.name()).is_none_or(|old| *old.text != *new.source.text);
         Ok(submitted.iter().filter(differs).cloned().collect())
+    }
+
+    /// Refuses a `Revenue` document whose currency is not that of the last one, even if that has been deleted.
+    async fn currency_refusal(
+        &self,
+        documents: &[Document],
+        next: &Definitions,
+        version: DefinitionsVersion,
+    ) -> Result<Option<DocumentError>, DefinitionsError> {
+        let document = documents.iter().find(|document| document.kind == DocumentKind::Revenue);
+        let Some((document, revenue)) = document.zip(next.revenue.as_ref()) else { return Ok(None) };
+        let archive = Arc::clone(&self.archive);
+        let earlier = self.run_blocking(move |library, _| Ok(archive.last_currency(library, version)));
+        let earlier = earlier.await.map_err(|error| unavailable(&error))?.map_err(|error| unavailable(&error))?;
+        Ok(earlier.filter(|earlier| *earlier != revenue.currency).map(|earlier| {
+            let message = format!(
+                "revenue has been counted in {earlier}, and would be shown as {new} without conversion: keep \
+                 `currency: {earlier}`, and add {new} to `rates`",
+                new = revenue.currency
+            );
+            document.diagnostic(DiagnosticCode::InvalidValue, &DocumentPath::root().field("currency"), message)
+        }))
     }
 
     fn paused_journeys(&self, now: Timestamp) -> Vec<JourneyId> {

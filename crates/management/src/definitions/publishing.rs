@@ -29,10 +29,11 @@ impl DefinitionService {
         if request.delete != DeleteSelection::Nothing {
             request.finished = Box::pin(self.journeys.finished_broadcasts()).await;
         }
-        let mut report = self.definitions.apply(&request).await?;
+        let ApplyRequest { dry_run, wait, .. } = request;
+        let mut report = self.journeys.apply(request).await?;
         self.journeys.warn_about_running(&mut report.consequences).await;
-        if !request.dry_run {
-            report.pending = self.wait_for_adoption(report.version, request.wait).await;
+        if !dry_run {
+            report.pending = self.wait_for_adoption(report.version, wait).await;
         }
         Ok(report)
     }

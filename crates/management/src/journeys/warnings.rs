@@ -1,9 +1,10 @@
-//! The warnings about a publish that need the statistics of shards.
+//! The checks and warnings of a publish that need the statistics of shards.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest, PublishConsequences};
+use baton_journey::document::DocumentKind;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::deadline::CallDeadline;
 use baton_wire::pb::v1 as pb;
@@ -19,10 +20,25 @@ impl JourneyService {
         request.dry_run = true;
         request.received_names =
             Box::pin(self.event_names(CallDeadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
-        let mut report = Box::pin(self.definitions.apply(&request)).await?;
+        let mut report = Box::pin(self.apply(request)).await?;
         self.warn_about_running(&mut report.consequences).await;
         self.omit_finished_broadcasts(&mut report).await;
         Ok(report)
+    }
+
+    /// Publishes documents, or only validates them.
+    pub(crate) async fn apply(&self, mut request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
+        let kinds = [DocumentKind::Revenue, DocumentKind::Values].map(DocumentKind::name);
+        if request.sources.iter().any(|file| kinds.iter().any(|kind| file.text.contains(kind))) {
+            request.has_revenue = Box::pin(self.may_have_revenue()).await;
+        }
+        self.definitions.apply(&request).await
+    }
+
+    async fn may_have_revenue(&self) -> bool {
+        let stats = self.stats_across_shards(CallDeadline::after(WAIT_MAX), &pb::StatsRequest::default()).await;
+        let has_value = |row: &pb::Figures| row.goal_value != 0.0 || row.last_touch.is_some_and(|it| it.value != 0.0);
+        stats.ok().is_none_or(|stats| stats.rows.iter().any(has_value))
     }
 
     /// A change to a policy, a segment or a template does not make a finished broadcast send anything.
