@@ -1,12 +1,13 @@
 //! Revenue is defined once, and one verdict sets it against costs.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
 use crate::experiments::{consents, event_for_each};
-use crate::harness::{identify, track};
+use crate::harness::{eventually, identify, track};
 use crate::statistics::{StatsFixture, columns};
 
 const REVENUE: &str = "
@@ -64,6 +65,11 @@ async fn review(shop: &StatsFixture) -> BTreeSet<(String, bool)> {
         .flatten()
         .map(|it| (it["title"].as_str().unwrap().to_owned(), it["is_note"] == true))
         .collect()
+}
+
+async fn restart(shop: &mut StatsFixture) {
+    shop.cluster.node_mut(1).restart().await.unwrap();
+    shop.cluster.wait_until_ready(Duration::from_secs(30)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -346,7 +352,7 @@ async fn a_merged_customer_begins_a_duration_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_named_groups_of_a_measure_are_exact_or_have_a_warning() {
+async fn the_named_groups_of_a_measure_are_exact() {
     let shop = StatsFixture::open(4, "{kind: Measure, id: stores, event: Bought, by: event.properties.store}").await;
     let order = |customer: &str, store: u32| track(customer, &store.to_string(), "Bought", &json!({"store": store}));
     // The shards get to know the stores in different orders.
@@ -357,31 +363,94 @@ async fn the_named_groups_of_a_measure_are_exact_or_have_a_warning() {
     let groups = found["rows"].as_array().unwrap().iter().filter(|row| row["group"].is_string());
     let (rest, named): (Vec<_>, Vec<_>) = groups.partition(|row| row["group"] == "(other)");
     assert!(named.len() == 50 && named.iter().all(|row| row["count"] == 8) && rest[0]["count"] == 240, "{found}");
-    for (stores, has_warning) in [(80..250, false), (250..251, true)] {
-        shop.ingest(stores.map(|store| order("c0", store))).await;
-        assert_eq!(shop.caller.run("measure stores").await.contains("too many groups"), has_warning);
+    // One shard has no room for a further group, which the others name.
+    shop.ingest((80..250).map(|store| order("c0", store))).await;
+    for number in 0..10 {
+        shop.ingest([order(&format!("c{number}"), 999)]).await;
     }
+    let found = shop.json("measure stores").await;
+    let is_exact = |row: &Value| row["group"] != "999" || row["count"] == 10;
+    assert!(
+        found["has_incomplete_groups"] == true && found["rows"].as_array().unwrap().iter().all(is_exact),
+        "{found}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_median_is_interpolated_and_new_buckets_get_a_warning() {
+async fn a_median_is_interpolated_and_new_buckets_restart_the_results() {
     let measure = "{kind: Measure, id: size, event: Bought, value: event.properties.total}";
-    let shop = StatsFixture::open(1, measure).await;
+    let mut shop = StatsFixture::open(1, measure).await;
     let totals = std::iter::repeat_n(15, 26).chain(21..50);
     let order = |(number, total): (usize, u32)| track("c0", &number.to_string(), "Bought", &json!({"total": total}));
     shop.ingest(totals.enumerate().map(order)).await;
     let median = shop.json("measure size").await["rows"][0]["median"].as_f64().unwrap();
     assert!((21.0..23.0).contains(&median), "the median is 22, and the mean of its bucket is 35: {median}");
 
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("size.yaml");
-    std::fs::write(&file, measure.replace("event:", "buckets: [15, 30], event:")).unwrap();
-    let applied = shop.caller.run(&format!("apply -f {} --edited 1", file.display())).await;
-    assert!(applied.contains("stay under their old bounds"), "{applied}");
+    shop.caller.apply(&measure.replace("event:", "buckets: [15, 30], event:")).await;
+    restart(&mut shop).await;
+    shop.ingest([order((100, 20))]).await;
+    let buckets = shop.json("measure size").await["rows"][0]["buckets"].take();
+    assert_eq!(columns(&buckets, &["up_to", "count"]), json!([[30, 1]]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refund_after_a_merge_is_taken_from_the_journey_that_got_the_order() {
+async fn a_merge_takes_back_what_another_node_has_counted() {
+    let measure = "{kind: Measure, id: first, event: Bought, since: Looked, first: true}\n---";
+    let shop = StatsFixture::open(3, &format!("{REVENUE}{measure}{}", OFFER.replace("share: 0.5", "share: 0"))).await;
+    shop.ingest(event_for_each(0..12, "Looked", &json!({}))).await;
+    shop.advance_to(&day(2)).await;
+    shop.ingest(event_for_each(0..6, "Bought", &json!({"order": "a", "total": 100}))).await;
+    shop.advance_to(&day(3)).await;
+    shop.ingest((6..12).map(|it| track(&format!("c{it}"), "copy", "Bought", &json!({"order": "a", "total": 100}))))
+        .await;
+    for number in 0..6 {
+        shop.caller.run(&format!("customer merge c{} c{number} --reason duplicate", number + 6)).await;
+    }
+    let days_with_goals = async || {
+        let mut days = columns(&shop.stats("offer --by day").await["rows"], &["goals", "goal_value"]);
+        days.as_array_mut().unwrap().retain(|day| *day != json!([0, 0]));
+        days
+    };
+    eventually("the merges", async || (days_with_goals().await == json!([[12, 600]])).then_some(())).await;
+    assert_eq!(insight(&shop, "").await["credited"], json!({"goals": 6, "value": 600}));
+    let measured = shop.json("measure first").await["rows"].take();
+    assert_eq!(columns(&measured, &["count", "started", "not_arrived"]), json!([[6, 6, 0]]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_currency_can_change_only_until_revenue_is_counted() {
+    let offer = OFFER.replace("share: 0.5", "share: 0");
+    let shop = StatsFixture::open(1, &format!("{}{offer}", REVENUE.replace("EUR", "ERU"))).await;
+    shop.caller.apply(REVENUE).await;
+    shop.ingest(event_for_each(0..1, "Looked", &json!({}))).await;
+    shop.ingest(event_for_each(0..1, "Bought", &json!({"total": 100}))).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, REVENUE.replace("EUR", "SEK")).unwrap();
+    for deletion in ["journey offer", "revenue default"] {
+        shop.caller.run(&format!("delete {deletion}")).await;
+        let refusal = shop.caller.try_run(&format!("apply -f {}", file.path().display())).await.unwrap_err();
+        assert!(refusal.contains("keep `currency: EUR`, and add SEK to `rates`"), "{refusal}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_time_zone_applies_from_the_next_midnight() {
+    let shop = StatsFixture::open(1, &format!("{REVENUE}{}", OFFER.replace("share: 0.5", "share: 0"))).await;
+    shop.ingest(event_for_each(0..1, "Looked", &json!({}))).await;
+    // It is 23:30 on 1 January in Kolkata, and 03:00 on the next day in Tokyo.
+    shop.ingest(event_for_each(0..1, "Bought", &json!({"order": "a", "total": 100}))).await;
+    shop.caller.run("cluster settings --fallback-time-zone Asia/Tokyo").await;
+    shop.advance_to("2024-01-02T16:00:00Z").await;
+    shop.ingest([track("c0", "back", "Refunded", &json!({"order": "a", "total": 30}))]).await;
+    shop.ingest([track("c0", "again", "Bought", &json!({"order": "b", "total": 10}))]).await;
+    assert_eq!(
+        columns(&shop.stats("offer --by day").await["rows"], &["start_time", "goal_value"]),
+        json!([["2023-12-31T15:00:00Z", 70], ["2024-01-02T15:00:00Z", 10]])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merge_moves_an_order_and_its_refund_to_the_last_message_of_either_id() {
     let offer = |id: &str| OFFER.replace("share: 0.5", "share: 0").replace("offer", id).replace("Looked", id);
     let shop = StatsFixture::open(1, &format!("{REVENUE}{}---{}", offer("first"), offer("second"))).await;
     for (on, customer, name) in [(2, "c0", "first"), (3, "c1", "second"), (4, "c0", "Bought")] {
@@ -393,7 +462,7 @@ async fn a_refund_after_a_merge_is_taken_from_the_journey_that_got_the_order() {
     let journeys = shop.json("insights").await["journeys"].take();
     let credited =
         |id| journeys.as_array().unwrap().iter().find(|it| it["journey"] == id).unwrap()["credited"]["value"].as_f64();
-    assert_eq!(json!(["first", "second"].map(|id| credited(id).unwrap_or(0.0))), json!([60.0, 0.0]), "{journeys}");
+    assert_eq!(json!(["first", "second"].map(|id| credited(id).unwrap_or(0.0))), json!([0.0, 60.0]), "{journeys}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -407,4 +476,25 @@ async fn a_broadcast_keeps_its_verdict_when_a_price_changes() {
     assert_eq!(before["finding"], "pays_off");
     shop.caller.apply("{kind: Channel, id: bell, type: inbox, cost: 0.5}").await;
     assert_eq!(insight(&shop, "").await["net_value"], before["net_value"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_old_order_is_remembered_through_a_merge_and_an_edit_and_is_exported() {
+    let segment = "{kind: Segment, id: once, rule: {aggregate: {event: Bought, fn: sum, property: total, \
+                   where: event.properties.shelf == 'tea', is: {gte: 60, lte: 70}}}}";
+    let mut shop = StatsFixture::open(1, segment).await;
+    let order = |id, total: u32| track(id, &total.to_string(), "Bought", &json!({"shelf": "tea", "total": total}));
+    shop.ingest([order("c0", 60), order("c1", 60), order("c1", 5)]).await;
+    shop.advance_to("2025-04-01T00:00:00Z").await;
+    restart(&mut shop).await;
+    shop.caller.run("customer merge c1 c0 --reason duplicate").await;
+    shop.caller.apply(&segment.replace(" == ", "==")).await;
+    shop.ingest([track("c0", "seen", "Seen", &json!({}))]).await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("c0.json");
+    shop.caller.run(&format!("customer export c0 {}", file.display())).await;
+    let exported: Value = std::fs::read_to_string(file).unwrap().parse().unwrap();
+    let remembered = exported["remembered_events"].as_array().unwrap();
+    assert_eq!(remembered.iter().map(|event| &event["values"]["value"]).collect::<Vec<_>>(), [60, 5], "{exported}");
+    assert!(exported["customer"]["segments"].to_string().contains("once"), "{exported}");
 }

@@ -1,11 +1,16 @@
-//! What verdicts added to format 9, and what orders and the trials of policies added to format 10.
+//! What verdicts added to format 9, what orders and the trials of policies added to format 10, and the contributions
+//! of format 11.
 
 use std::sync::Arc;
 
 use baton_customer::{
-    CountedOrder, Enrolments, MergeBatch, MergeHandover, Participant, ParticipantKind, ParticipantOwner,
+    Conversion, ConversionLog, ConversionValue, CountedOrder, Enrolments, EventStamp, EventTrack, ExpiredMatches,
+    GoalRole, MeasureTimeline, MeasuredEvent, MergeBatch, MergeHandover, Observation, Order, Participant,
+    ParticipantKind, ParticipantOwner, ReachedGoal, Refund, Refunded, TrackedEvent,
 };
 use baton_journey::text::SourceText;
+use baton_model::decision::EnrolmentRef;
+use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{
@@ -57,6 +62,8 @@ fn participant(kind: ParticipantKind) -> Participant {
         converted: true,
         value: 2.5,
         total: Some(4.0),
+        first_window: Vec::new(),
+        continuous: Vec::new(),
     }
 }
 
@@ -93,8 +100,13 @@ fn counted_orders_and_participants_of_trials_match_golden_bytes() {
 
 #[test]
 fn a_merge_hands_over_counted_orders() {
-    let mut state = MergeHandover::default();
-    state.enrolments.analytics.orders.push(order());
+    let mut enrolments = Enrolments::default();
+    enrolments.analytics.orders.push(order());
+    check_handover(enrolments, "handover-with-orders-1.txt");
+}
+
+fn check_handover(enrolments: Enrolments, name: &str) {
+    let state = MergeHandover { enrolments, ..MergeHandover::default() };
     let batch = MergeBatch {
         secondary: "ada".parse().unwrap(),
         is_first: true,
@@ -104,8 +116,78 @@ fn a_merge_hands_over_counted_orders() {
     };
     let reply = MergeReply::Piece(Arc::new(batch), None);
     let written = [text(&RowWrite { key: "piece".into(), value: Some(reply.encode()) })];
-    assert_eq!(golden("handover-with-orders-1.txt", &written), written);
+    assert_eq!(golden(name, &written), written);
     assert_eq!(MergeReply::decode(&reply.encode()), Ok(reply));
+}
+
+/// Enrolments with everything that data format 11 adds to them.
+fn with_contributions() -> Enrolments {
+    let event = EventStamp { at: Timestamp::constant(30, 0), hash: 77 };
+    let version = DefinitionsVersion(4);
+    let values = [
+        (ConversionValue::Known(9.5), GoalRole::First),
+        (ConversionValue::Unknown(UnvaluedReason::UnknownCurrency), GoalRole::Further),
+        (ConversionValue::Undefined, GoalRole::Uncounted),
+    ];
+    let goal = |(value, role)| ReachedGoal {
+        enrolled: EnrolmentRef { enrolment: EnrolmentId(7), journey: "a".parse().unwrap(), version },
+        since: Timestamp::UNIX_EPOCH,
+        key: "cart-1".parse().ok(),
+        is_revenue: true,
+        value,
+        may_be_first: false,
+        touches: vec![(Timestamp::constant(20, 0), SendId(5))],
+        role,
+    };
+    let conversion = Conversion {
+        event,
+        received_at: Timestamp::constant(40, 0),
+        version,
+        order: Some(Order { key: Some(1), refund_key: Some(2), amount: Some(19.0), value: Some(9.5) }),
+        goals: values.map(goal).into(),
+        refunded: Refunded { share: 0.25, unvalued: 3 },
+        is_repeated: false,
+    };
+    let refunds = vec![Refund { event, key: Some(2), amount: ConversionValue::Known(4.75) }];
+    let observation = Observation { event, value: ConversionValue::Known(9.5), is_revenue: true, counted: Some(0.25) };
+    let events = vec![MeasuredEvent { event, is_start: true, observed: Some(("DE".to_owned(), 2.0)) }];
+    let expired = TrackedEvent {
+        at: event.at,
+        number: InputNumber(3),
+        id: None,
+        value: Some(5.into()),
+        fields: None,
+        is_unknown: false,
+    };
+
+    let mut enrolments = with_experiments();
+    enrolments.analytics.conversions = Arc::new(ConversionLog {
+        revenue: Some(8),
+        final_before: Some(Timestamp::UNIX_EPOCH),
+        conversions: vec![Arc::new(conversion)],
+        refunds,
+    });
+    let timeline = Arc::new(MeasureTimeline { edition: version, events });
+    enrolments.analytics.timelines.insert(("reopened".parse().unwrap(), None), timeline);
+    enrolments.experiments.trials_mut().next().unwrap().observations.push(observation);
+    enrolments.experiments.participants.push(Participant {
+        first_window: vec![observation],
+        continuous: vec![observation; 2],
+        ..participant(ParticipantKind::Side)
+    });
+    let track = Arc::new(EventTrack::new(None, [expired].into(), None));
+    enrolments.expired_matches = Arc::new(ExpiredMatches([(("Bought".parse().unwrap(), 6), track)].into()));
+    enrolments
+}
+
+#[test]
+fn contributions_match_golden_bytes() {
+    check_enrolments(&with_contributions(), "contributions-1.txt");
+}
+
+#[test]
+fn a_merge_hands_over_contributions() {
+    check_handover(with_contributions(), "handover-with-contributions-1.txt");
 }
 
 #[test]

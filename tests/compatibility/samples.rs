@@ -191,6 +191,7 @@ fn enrolments() -> Enrolments {
         has_stale_rules: false,
         experiments: baton_customer::ExperimentState::default(),
         analytics: baton_customer::AnalyticsState::default(),
+        expired_matches: Arc::default(),
     }
 }
 

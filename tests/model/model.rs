@@ -75,8 +75,10 @@ impl Model {
 
     pub fn figures(&self) -> Figures {
         let ledgers = || self.living().map(|id| &self.customer(id).ledger);
+        let contributed = ledgers().map(ledger::Ledger::revenue).sum();
         Figures {
-            revenue: self.erased_revenue + ledgers().map(ledger::Ledger::revenue).sum::<i32>(),
+            revenue: self.erased_revenue + contributed,
+            contributed,
             turnover: ledgers().map(|ledger| ledger.turnover).sum(),
         }
     }

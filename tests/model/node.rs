@@ -135,14 +135,17 @@ impl Node {
         ]
     }
 
-    /// Exports everything, and returns the rows of the dataset `events`.
-    pub async fn exported_events(&self) -> Vec<Value> {
+    /// Exports everything, and returns the rows of the datasets `events` and `contributions`.
+    pub async fn exported(&self) -> [Vec<Value>; 2] {
         let directory = self.files.path().join("export").display().to_string();
         self.process.cli.run(&format!("export {directory}")).await;
-        // Without any event, the dataset has no directory.
-        let files = fs::read_dir(format!("{directory}/events")).into_iter().flatten();
-        let readers = files.map(|file| BufReader::new(MultiGzDecoder::new(File::open(file.unwrap().path()).unwrap())));
-        readers.flat_map(BufReader::lines).map(|line| line.unwrap().parse().unwrap()).collect()
+        ["events", "contributions"].map(|dataset| {
+            // Without any row, the dataset has no directory.
+            let files = fs::read_dir(format!("{directory}/{dataset}")).into_iter().flatten();
+            let readers =
+                files.map(|file| BufReader::new(MultiGzDecoder::new(File::open(file.unwrap().path()).unwrap())));
+            readers.flat_map(BufReader::lines).map(|line| line.unwrap().parse().unwrap()).collect()
+        })
     }
 
     async fn perform(&mut self, operation: ClusterOperation) {

@@ -44,9 +44,9 @@ async fn run_on_one_node(scripts: Vec<Script>) -> Vec<Failure> {
             world.end_step(&result);
         }
     }
-    let events = node.exported_events().await;
+    let [events, contributions] = node.exported().await;
     for world in &mut worlds {
-        world.check_export(&events);
+        world.check_export(&events, &contributions);
     }
     worlds.into_iter().filter_map(|world| world.failure).collect()
 }

@@ -67,7 +67,7 @@ impl World {
         self.note(result);
     }
 
-    pub fn check_export(&mut self, events: &[Value]) {
+    pub fn check_export(&mut self, events: &[Value], contributions: &[Value]) {
         let ids = Id::ALL.map(|id| self.customer_id(id));
         let amount = |event: &Value| {
             let total = event["properties"].as_str()?.parse::<Value>().ok()?["total"].as_f64()?;
@@ -76,6 +76,10 @@ impl World {
         let own = events.iter().filter(|event| ids.iter().any(|id| event["customer_id"] == *id));
         let result = compare("the export", own.filter_map(amount).sum(), self.model.figures().turnover);
         self.note(result);
+        let own =
+            contributions.iter().filter(|row| row["kind"] == "goal" && ids.iter().any(|id| row["customer_id"] == *id));
+        let value = own.filter_map(|row| row["value"].as_f64()).sum();
+        self.note(compare("the exported contributions", value, self.model.figures().contributed));
     }
 
     fn check_messages(&mut self, result: &RoundResult) -> anyhow::Result<()> {

@@ -6,6 +6,7 @@
 
 mod codec;
 mod governance;
+mod orders;
 mod rules;
 mod statistics;
 mod steps;
@@ -21,6 +22,7 @@ fn main() {
     codec::count();
     timers::count();
     statistics::count();
+    orders::count();
 }
 
 /// Runs `work` once to trigger lazy initialisation, and again inside [`counted`]. Neither `set_up` nor dropping the

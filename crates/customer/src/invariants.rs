@@ -1,4 +1,4 @@
-//! Asserts the invariants of permission, merges, erasures and refunds, in release builds too. A failed assertion is a
+//! Asserts the invariants of permission, erasures and refunds, in release builds too. A failed assertion is a
 //! bug: it fails one decision, which leaves the customer's stored state as it was.
 //!
 //! Each check compares the states before and after a change, so no stored state is wrong by itself. It is written
@@ -11,9 +11,8 @@ use baton_model::send::{Category, SendAttributes};
 use baton_model::small_map::SmallMap;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::TopicId;
-use jiff::Timestamp;
 
-use crate::{AnalyticsState, CommandResponse, CountedOrder, Customer, Decision};
+use crate::{CommandResponse, Customer, Decision};
 
 /// Every opt-out of `before` is still in `after`, and is no older, unless an opt-in overrides it.
 pub(crate) fn opt_outs_survive(before: &Profile, after: &Profile) {
@@ -55,18 +54,6 @@ pub(crate) fn permit_respects_opt_outs(message: &SendAttributes, profile: &Profi
     );
 }
 
-/// After a merge, `merged` has every order of one side that a refund could take back. Only an order that occurred
-/// before `retained_from`, or the oldest in a full list, may be missing.
-pub(crate) fn orders_survive(side: &[CountedOrder], merged: &[CountedOrder], retained_from: Timestamp) {
-    let is_full = merged.len() >= AnalyticsState::ORDERS_MAX;
-    let survives = |order: &CountedOrder| {
-        merged.iter().any(|it| (it.message_id_hash, it.occurred_at) == (order.message_id_hash, order.occurred_at))
-            || order.occurred_at < retained_from
-            || (is_full && merged.iter().all(|it| order.occurred_at <= it.occurred_at))
-    };
-    assert!(side.iter().all(survives), "broken invariant: a merge lost a counted order");
-}
-
 /// `kept`, which outlives an erasure, has every opt-out of `profile`.
 pub(crate) fn erasure_keeps_opt_outs(profile: &Profile, kept: &RetainedState) {
     let mut denied = profile.consents.iter().filter(|(_, it)| it.value == Consent::Denied);
@@ -94,12 +81,9 @@ pub(crate) fn erasure_leaves_nothing(customer: &Customer, decision: &Decision) {
     );
 }
 
-/// A refund takes back a `share` of its order that, with the share that is `already_taken`, is at most the whole.
-pub(crate) fn refund_fits_order(share: f64, already_taken: f64) {
-    assert!(
-        share > 0.0 && already_taken >= 0.0 && share + already_taken <= 1.0 + f64::EPSILON,
-        "broken invariant: refunds take back more than their order counted"
-    );
+/// The refunds of an order take back a `share` of it that is at most the whole.
+pub(crate) fn refunds_fit_order(share: f64) {
+    assert!((0.0..=1.0).contains(&share), "broken invariant: refunds take back more than their order counted");
 }
 
 /// Only the recipient's own act overrides an opt-out, and only if it is not older. One run of a journey may also undo

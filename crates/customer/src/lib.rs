@@ -19,6 +19,7 @@ mod calendar;
 pub mod catch_up;
 mod command;
 mod commands;
+mod contribution;
 mod conversation;
 mod customer;
 mod decision;
@@ -47,6 +48,7 @@ mod warnings;
 pub use baton_governance::{AttemptId, AttemptOutcome, EnrolmentData, OutboxChange, ProviderReply, was_attempted};
 pub use baton_rules::{EventFields, EventTrack, StoredRuleState, TrackedEvent};
 pub use command::{CustomerCommand, FullQueuePolicy, ModelChoice};
+pub use contribution::{ConversionShare, Standing};
 pub use customer::Customer;
 pub use customer::empty_sections::EmptySections;
 pub use customer::erasure::{opt_outs, opt_outs_in};
@@ -81,7 +83,10 @@ pub use render_inputs::RenderInputs;
 pub use response::{
     CommandResponse, DeliveryPermit, DeliveryPlan, EventRejection, HttpCall, IngestVerdict, PermitResponse,
 };
-pub use state::analytics::{AnalyticsState, CountedOrder, Stopwatch};
+pub use state::analytics::{AnalyticsState, CountedOrder, MeasureKey, MeasureTimeline, MeasuredEvent, Stopwatch};
+pub use state::conversions::{
+    Conversion, ConversionLog, ConversionValue, EventStamp, GoalRole, Observation, Order, ReachedGoal, Refund, Refunded,
+};
 pub use state::enrolment::{Enrolment, StepDeparture, StepPosition};
 pub use state::enrolments::{Enrolments, ExposureKey, LastRun, OpenGoal, RunKey};
 pub use state::experiments::{

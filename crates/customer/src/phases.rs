@@ -5,7 +5,7 @@
 //! emitted event causes another pass. Finally, `finish` applies retention and arms the timers.
 
 pub(crate) mod arm_timers;
-mod attribution;
+pub(crate) mod conversions;
 pub(crate) mod digest_items;
 pub(crate) mod enrolments;
 pub(crate) mod entries;

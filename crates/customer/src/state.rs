@@ -4,6 +4,7 @@
 //! a decision has changed.
 
 pub(crate) mod analytics;
+pub(crate) mod conversions;
 pub(crate) mod enrolment;
 pub(crate) mod enrolments;
 pub(crate) mod experiments;

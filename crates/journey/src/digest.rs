@@ -34,7 +34,7 @@ impl DocumentDigest {
     }
 
     /// Returns the upper 64 bits.
-    pub(crate) fn upper_half(self) -> u64 {
+    pub fn upper_half(self) -> u64 {
         (self.0 >> 64) as u64
     }
 

@@ -9,9 +9,8 @@ use jiff::SignedDuration;
 use crate::digest::DocumentDigest;
 use crate::measure::EventFilter;
 
-/// For how long after the end of a window an order or a refund can arrive and still count, unless the return period is
-/// longer. Customers remember the window until then.
-pub const LATENESS_DEFAULT: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// The longest time for which verdicts can wait for late orders.
+pub const GRACE_MAX: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// What counts as revenue.
 #[derive(Debug, Clone)]
@@ -48,6 +47,6 @@ pub struct Refund {
     pub value: Option<Expression>,
     /// An expression that has the same value for an order and its refunds.
     pub key: Option<Expression>,
-    /// How long the daily review waits for refunds. They count for at least that long.
+    /// How long the daily review waits for refunds.
     pub return_period: SignedDuration,
 }

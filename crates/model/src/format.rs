@@ -61,6 +61,14 @@ impl DataFormat {
     pub const SHORT_FORMS: Self = Self(11);
     /// A document records who changed it and which source owns it, so a deployment cannot overwrite an unseen edit.
     pub const AUTHORSHIP: Self = Self(11);
+    /// A customer stores their conversions and measured events, so that late events, refunds and merges correct them.
+    pub const CONTRIBUTIONS: Self = Self(11);
+    /// A rule without a moving window remembers the events that the history has lost.
+    pub const LASTING_RULES: Self = Self(11);
+    /// Statistics keep a time zone for the times before it was changed.
+    pub const FORMER_ZONES: Self = Self(11);
+    /// Statistics count the messages in which a machine has followed a link.
+    pub const MACHINE_CLICKS: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
     /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.

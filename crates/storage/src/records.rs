@@ -35,6 +35,7 @@ pub mod budgets;
 mod catch_up;
 mod cluster;
 pub mod codes;
+mod contributions;
 pub mod conversations;
 mod customer;
 mod customer_rows;
@@ -127,8 +128,8 @@ pub use customer::decision_writes;
 pub use customer_rows::CustomerRows;
 pub use decision::decision_records;
 pub use documents::{
-    BROADCAST_STATE, JOURNEY_EXIT, PublishedDocument, SEGMENT_STATE, SOURCE_STATE, document_names, document_write,
-    documents_at, named_documents_at, revision_at, revisions,
+    BROADCAST_STATE, JOURNEY_EXIT, MEASURE_STATE, PublishedDocument, SEGMENT_STATE, SOURCE_STATE, document_names,
+    document_write, documents_at, named_documents_at, revision_at, revisions,
 };
 pub use failures::is_parked;
 pub use history::{decode_outcome, encode_outcome, is_live_event};

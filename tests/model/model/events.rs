@@ -147,6 +147,7 @@ impl Model {
     fn accept(&mut self, sent: SentEvent, at: Time) -> Option<()> {
         let SentEvent { id, event, before_step, .. } = sent;
         let proof = if before_step.is_some() { Proof::Dated } else { Proof::Live };
+        let now = self.now();
         let rate = self.rate();
         match event {
             Event::Address(mailbox) => self.send_address(id, mailbox, at, proof)?,
@@ -173,7 +174,7 @@ impl Model {
                 self.opt_in(id, Grant::BOTH, Proof::JourneyStep, welcomed_at, Truth::Yes);
             }
             Event::Cart => self.customer_mut(id).ledger.enter(at),
-            Event::Order(order) => self.customer_mut(id).ledger.order(order, at, rate),
+            Event::Order(order) => self.customer_mut(id).ledger.order(order, at, now, rate),
             Event::Refund(order) => self.customer_mut(id).ledger.refund(order),
         }
         Some(())

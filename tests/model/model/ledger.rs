@@ -15,43 +15,37 @@ pub(crate) const RATES: [i32; 3] = [50, 75, 125];
 pub(crate) struct Figures {
     /// What the statistics and Insights show for the journey.
     pub revenue: i32,
+    /// The part of that which the export has: that of the customers who are not erased.
+    pub contributed: i32,
     /// The amounts of all orders in the export, less those of all refunds, regardless of their keys and currencies.
     pub turnover: i32,
+}
+
+#[derive(Clone, Copy)]
+struct OrderCopy {
+    arrived_at: Time,
+    occurred_at: Time,
+    /// The rate when it arrived.
+    rate: i32,
 }
 
 #[derive(Clone, Default)]
 pub(crate) struct Ledger {
     /// When the customer first entered the journey. Its window outlasts the test.
     entered_at: Option<Time>,
-    /// The first copy of each order, with its time and the rate when it arrived.
-    orders: BTreeMap<Order, (Time, i32)>,
+    /// The first copy of each order, under either id.
+    orders: BTreeMap<Order, OrderCopy>,
     refunds: Vec<Order>,
     pub(super) turnover: i32,
 }
 
 impl Ledger {
-    pub fn has(&self, order: Order) -> bool {
-        self.orders.contains_key(&order)
-    }
-
-    pub fn has_entered(&self) -> bool {
-        self.entered_at.is_some()
-    }
-
-    pub fn has_refund_for(&self, other: &Self) -> bool {
-        self.refunds.iter().any(|order| other.has(*order))
-    }
-
-    pub fn has_order_at_other_rate(&self, rate: i32) -> bool {
-        self.orders.iter().any(|(order, (_, own))| order.is_in_dollars() && *own != rate)
-    }
-
     pub(super) fn enter(&mut self, at: Time) {
         self.entered_at.get_or_insert(at);
     }
 
-    pub(super) fn order(&mut self, order: Order, at: Time, rate: i32) {
-        self.orders.entry(order).or_insert((at, rate));
+    pub(super) fn order(&mut self, order: Order, occurred_at: Time, arrived_at: Time, rate: i32) {
+        self.orders.entry(order).or_insert(OrderCopy { arrived_at, occurred_at, rate });
         self.turnover += order.price_and_refund().0;
     }
 
@@ -63,20 +57,21 @@ impl Ledger {
     pub(super) fn absorb(&mut self, other: Self) {
         self.entered_at = self.entered_at.into_iter().chain(other.entered_at).min();
         for (order, copy) in other.orders {
-            self.orders.entry(order).or_insert(copy);
+            let first = self.orders.entry(order).or_insert(copy);
+            *first = if copy.arrived_at < first.arrived_at { copy } else { *first };
         }
         self.refunds.extend(other.refunds);
         self.turnover += other.turnover;
     }
 
     pub(super) fn revenue(&self) -> i32 {
-        let value = |(order, (_, rate)): (&Order, &(Time, i32))| {
+        let value = |(order, OrderCopy { rate, .. }): (&Order, &OrderCopy)| {
             let (price, refund) = order.price_and_refund();
             let refunded: i32 = self.refunds.iter().filter(|refunded| *refunded == order).map(|_| refund).sum();
             let kept = (price - refunded).max(0);
             if order.is_in_dollars() { kept * rate / 100 } else { kept }
         };
-        self.orders.iter().filter(|(_, (at, _))| self.counts(*at)).map(value).sum()
+        self.orders.iter().filter(|(_, copy)| self.counts(copy.occurred_at)).map(value).sum()
     }
 
     fn counts(&self, ordered_at: Time) -> bool {

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use baton_customer::{
-    CountedOrder, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, MergeBatch, MergeCause,
-    MergeHandover, MergeStep, SectionSet, StoredCustomer, StoredSections, UNDONE_IMPORT,
+    Conversion, ConversionLog, ConversionValue, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings,
+    EventStamp, MergeBatch, MergeCause, MergeHandover, MergeStep, Order, Refund, Refunded, SectionSet, StoredCustomer,
+    StoredSections, UNDONE_IMPORT,
 };
 use baton_model::event::EventKind;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
@@ -15,7 +16,7 @@ use baton_model::suppression::ImportId;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::{EventOutcome, RetryReason};
 use baton_storage::records;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use super::fixture::{Fixture, START, named_event};
 use crate::shard::retry;
@@ -81,23 +82,29 @@ fn an_event_that_would_lose_an_opt_out_parks_its_customer_and_keeps_the_opt_out(
 }
 
 #[test]
-fn a_merge_that_would_lose_an_order_parks_the_primary_and_stays_open() {
-    let order = |age| CountedOrder {
-        message_id_hash: 1,
-        occurred_at: START.parse::<Timestamp>().unwrap() - SignedDuration::from_secs(age),
+fn a_merge_whose_refund_would_add_revenue_parks_the_primary_and_stays_open() {
+    let event = EventStamp { at: START.parse().unwrap(), hash: 1 };
+    let order = Conversion {
+        event,
+        received_at: event.at,
         version: DefinitionsVersion(1),
-        touches: Vec::new(),
+        order: Some(Order { amount: Some(100.0), ..Order::default() }),
+        goals: Vec::new(),
+        refunded: Refunded::default(),
+        is_repeated: false,
     };
-    // A full list drops its first order, which is the newest here.
+    let log = Arc::new(ConversionLog { conversions: vec![Arc::new(order)], ..ConversionLog::default() });
     let mut sections = StoredSections::default();
-    sections.enrolments.analytics.orders = (1..=100).map(order).collect();
+    sections.enrolments.analytics.conversions = Arc::clone(&log);
     let fixture = with_damaged_customer(sections);
     let epoch = fixture.shard.status().epoch;
     let run = |step| fixture.wait(fixture.shard.command(ana(), CustomerCommand::Merge(Box::new(step))));
     let secondary: CustomerId = "old".parse().unwrap();
     run(MergeStep::Claim { secondary: secondary.clone(), cause: MergeCause::Event { is_live: true } }).unwrap();
     let mut state = MergeHandover::default();
-    state.enrolments.analytics.orders.push(order(0));
+    let refund = Refund { event, key: None, amount: ConversionValue::Known(-5.0) };
+    state.enrolments.analytics.conversions =
+        Arc::new(ConversionLog { refunds: vec![refund], ..ConversionLog::default() });
     let batch = MergeBatch {
         secondary,
         is_first: true,
@@ -111,7 +118,7 @@ fn a_merge_that_would_lose_an_order_parks_the_primary_and_stays_open() {
     check_only_ana_is_stopped(&fixture, epoch);
     let stored = fixture.stored_customer("ana").unwrap();
     assert_eq!(
-        (stored.sections().identity.claims.len(), &stored.sections().enrolments.analytics.orders[0]),
-        (1, &order(1))
+        (stored.sections().identity.claims.len(), &stored.sections().enrolments.analytics.conversions),
+        (1, &log)
     );
 }

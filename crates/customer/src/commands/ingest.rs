@@ -23,7 +23,7 @@ use baton_model::tags::{TAGS_TRAIT, TagChanges};
 use baton_model::text_id::JourneyId;
 use baton_model::text_id::is_spelt_alike;
 
-use crate::phases::{entries, exits, fire_timers, goals, measures, pass};
+use crate::phases::{conversions, entries, exits, fire_timers, measures, pass};
 use crate::profile::{self, EventTimes};
 use crate::stimulus::Stimulus;
 use crate::turn::{AbortReason, Turn};
@@ -59,7 +59,7 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
         pass::react_to_historical(turn);
         measures::observe(turn, &stored);
         if !stored.is_unsigned() {
-            goals::observe_historical(turn, &stored);
+            conversions::observe(turn, &stored);
         }
         if timing.arrival == EventArrival::Late {
             if is_trusted {

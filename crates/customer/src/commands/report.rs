@@ -19,8 +19,7 @@ use baton_stats::{CounterKind, CounterValue};
 use jiff::{SignedDuration, Timestamp};
 
 use super::note_outcome;
-use crate::phases::goals::NewStatuses;
-use crate::phases::{fire_timers, goals, pass};
+use crate::phases::{conversions, fire_timers, pass};
 use crate::profile;
 use crate::profile::addresses::{UNREGISTERED, address_hash, bar, is_barrable};
 use crate::stimulus::Stimulus;
@@ -156,11 +155,8 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
             if *status == MessageStatus::Opened { change.is_first_by_person } else { is_new(status) }
         };
         if reported.changed || change.is_first_by_person {
-            goals::observe_report(
-                turn,
-                &send,
-                &NewStatuses { statuses, is_opened_by_person: change.is_first_by_person },
-            );
+            let statuses: Vec<_> = MessageStatus::REPORTED.into_iter().filter(counts).collect();
+            conversions::observe_report(turn, &send, &statuses);
         }
     }
 }
@@ -186,13 +182,20 @@ fn record_opener(turn: &mut Turn<'_>, id: SendId, report: &ReportArgs) -> bool {
 /// Counts the first click on each link of a message, on the day on which the message was sent.
 fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
     let ids: Vec<_> = turn.state.identity.aliases.iter().map(|alias| &alias.secondary).chain([turn.id]).collect();
-    let link = link_name(url, &ids).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
-    let Some(link) = link else { return };
+    if let Some(link) = link_name(url, &ids) {
+        count_once(turn, send, &link, CounterKind::Clicked(link.clone()));
+    }
+}
+
+fn count_once(turn: &mut Turn<'_>, send: SendId, link: &str, statistic: CounterKind) {
+    if turn.state.enrolments.analytics.has_clicked(send, link) {
+        return;
+    }
     let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
-    turn.count_message(send, sent_at, CounterKind::Clicked(link.clone()), CounterValue::from_count(1));
+    turn.count_message(send, sent_at, statistic, CounterValue::from_count(1));
     let clicks = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.clicks;
     clicks.drain(..clicks.len().saturating_sub(AnalyticsState::CLICKS_MAX - 1));
-    clicks.push((send, link));
+    clicks.push((send, link.to_owned()));
 }
 
 fn unsubscribe(turn: &mut Turn<'_>, send: &OutboundMessage, change: &StatusChange<'_>) {

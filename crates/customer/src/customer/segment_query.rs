@@ -41,7 +41,7 @@ impl SegmentQuery {
         if !self.reads.sends {
             sections = sections.without(SectionSet::LEDGER);
         }
-        if self.reads.journeys.is_empty() {
+        if self.reads.journeys.is_empty() && !self.reads_events() {
             sections = sections.without(SectionSet::ENROLMENTS);
         }
         sections

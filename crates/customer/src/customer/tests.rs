@@ -4,6 +4,7 @@
 //! A command whose decision fails is *set aside* as a dead letter. Three failures within a minute *park* the customer,
 //! which suspends their decisions. A *send* is one message to one customer on one channel.
 
+mod any_order;
 mod corrections;
 mod erasure;
 mod event_order;

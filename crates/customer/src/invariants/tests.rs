@@ -78,27 +78,6 @@ fn a_permit_against_an_opt_out_is_found() {
 }
 
 #[test]
-fn a_merge_may_drop_only_an_expired_order_or_the_oldest_of_a_full_list() {
-    let orders = |times: std::ops::Range<i64>| -> Vec<_> {
-        let version = DefinitionsVersion(1);
-        times
-            .map(|at| CountedOrder { message_id_hash: 1, occurred_at: from_millis(at), version, touches: Vec::new() })
-            .collect()
-    };
-    for (side, merged, retained_from, expected) in [
-        (0..2, 0..3, 0, true),
-        (0..2, 1..3, 0, false),
-        (0..2, 1..3, 1, true),
-        (0..2, 1..101, 0, true),
-        (100..101, 0..100, 0, false),
-    ] {
-        let found =
-            holds(|| orders_survive(&orders(side.clone()), &orders(merged.clone()), from_millis(retained_from)));
-        assert_eq!(found, expected, "{side:?} in {merged:?}");
-    }
-}
-
-#[test]
 fn an_erasure_must_keep_each_opt_out_with_its_time() {
     let kept =
         |at| RetainedState { denied: [("ads".parse().unwrap(), from_millis(at))].into(), ..RetainedState::default() };
@@ -109,9 +88,7 @@ fn an_erasure_must_keep_each_opt_out_with_its_time() {
 
 #[test]
 fn refunds_add_up_to_at_most_their_order() {
-    for (share, taken, expected) in
-        [(1.0, 0.0, true), (1.0 - 0.1, 0.1, true), (0.5, 0.6, false), (f64::NAN, 0.0, false)]
-    {
-        assert_eq!(holds(|| refund_fits_order(share, taken)), expected, "{share} after {taken}");
+    for (share, expected) in [(1.0, true), (0.1, true), (1.1, false), (-0.1, false), (f64::NAN, false)] {
+        assert_eq!(holds(|| refunds_fit_order(share)), expected, "{share}");
     }
 }

@@ -12,7 +12,6 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, SendState};
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::value::Fields;
-use jiff::Timestamp;
 
 use super::{MergeBatch, MergeStep, claim, enrolments, profile, seal};
 use crate::commands::ingest;
@@ -106,7 +105,6 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     } else if secondary.is_visitor() {
         ignore_unsigned_memberships(turn, &inherited, &state.profile);
     }
-    let our_orders = turn.state.enrolments.analytics.orders.clone();
     enrolments::absorb(turn, &secondary, state);
     let retained_from = turn.at.checked_sub(turn.environment.settings.history_retention).unwrap_or(Timestamp::MIN);
     for orders in [&our_orders, &state.enrolments.analytics.orders] {

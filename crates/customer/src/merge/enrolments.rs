@@ -21,8 +21,7 @@ use jiff::Timestamp;
 use crate::digest::ItemOrigin;
 use crate::phases::enrolments::in_priority_order;
 use crate::phases::exits::{self, EnrolmentExit};
-use crate::phases::goals::is_watching;
-use crate::phases::{digest_items, entries, measures, missed_events};
+use crate::phases::{conversions, digest_items, entries, goals, measures, missed_events};
 use crate::state::participant::ParticipantKind;
 use crate::turn::Turn;
 use crate::{Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, MergeHandover, RunCounts, provenance};
@@ -34,22 +33,14 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeH
         restrict_trust(turn, Arc::make_mut(&mut theirs), secondary, &state.profile);
     }
 
-    if is_watching(&theirs) || is_watching(&turn.state.enrolments) {
-        let ids: BTreeSet<&str> =
-            state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
-        let is_theirs = |event: &Arc<StoredEvent>| merged_from(&event.context).is_some_and(|id| ids.contains(id));
-        let (their_events, our_events): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_theirs);
-        let ours_before = Arc::clone(&turn.state.enrolments);
-        missed_events::apply(turn, &our_events, &their_events, &theirs);
-        // Swap the secondary's enrolments in for a moment, so that they see the primary's events.
-        let ours = replace(turn, theirs);
-        missed_events::apply(turn, &their_events, &our_events, &ours_before);
-        theirs = replace(turn, ours);
-    }
+    let ids: BTreeSet<&str> =
+        state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
+    let theirs = share_events(turn, theirs, |event| merged_from(&event.context).is_some_and(|id| ids.contains(id)));
     let our_runs = turn.state.enrolments.runs.clone();
     merge_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
-    measures::retract_duplicates(turn, &theirs.analytics);
+    measures::absorb(turn, &theirs.analytics);
     merge_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
+    conversions::count_changes(turn);
     for id in in_priority_order(turn) {
         let Some(ours) = turn.enrolment(id).filter(|ours| !has_duplicate(ours, &theirs)) else { continue };
         if let Some(reason) = reentry_refusal(turn, ours, &theirs.runs) {
@@ -61,6 +52,31 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeH
     for enrolment in moving {
         add(turn, enrolment, &our_runs);
     }
+}
+
+/// Joins the logs of conversions, and shows each side the events of the other. Returns the secondary's enrolments.
+fn share_events(
+    turn: &mut Turn<'_>,
+    theirs: Arc<Enrolments>,
+    is_theirs: impl Fn(&StoredEvent) -> bool,
+) -> Arc<Enrolments> {
+    let is_watched = goals::is_watching(&theirs) || goals::is_watching(&turn.state.enrolments);
+    let events = if is_watched { turn.log.trusted_events() } else { Vec::new() };
+    let (their_events, our_events): (Vec<_>, Vec<_>) = events.into_iter().partition(|event| is_theirs(event));
+    // The secondary's enrolments are swapped in while they are worked on, and the joined log moves along.
+    let ours = replace(turn, theirs);
+    conversions::recall(turn, &is_theirs);
+    let theirs = replace(turn, ours);
+    conversions::recall(turn, |event| !is_theirs(event));
+    conversions::log_mut(turn).absorb(&theirs.analytics.conversions);
+    let ours_before = Arc::clone(&turn.state.enrolments);
+    missed_events::apply(turn, &their_events, &theirs);
+    let ours = replace(turn, theirs);
+    conversions::log_mut(turn).clone_from(&ours.analytics.conversions);
+    missed_events::apply(turn, &our_events, &ours_before);
+    let theirs = replace(turn, ours);
+    conversions::log_mut(turn).clone_from(&theirs.analytics.conversions);
+    theirs
 }
 
 /// Prevents an anonymous visitor's enrolments from gaining the trust of the customer who signs in. If the visitor gave
@@ -190,8 +206,8 @@ fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
         return;
     }
     exits::exit(turn, id, EnrolmentExit::from_code(ReasonCode::MergedDuplicate, reason.to_string()));
-    // Only the other enrolment may count a conversion. The orders that this one has counted can still be refunded.
-    Arc::make_mut(&mut turn.state.enrolments).open_goals.retain(|goal| goal.enrolment != id || goal.is_reached);
+    // From now on, only the other enrolment may count a conversion.
+    goals::close_window(turn, id);
 }
 
 fn merge_counts(ours: &mut Enrolments, theirs: &Enrolments) {

@@ -1,33 +1,27 @@
-//! Applies an input to every live enrolment: first its goal, then its exits, then the wait of its current step.
+//! Applies an input to the goals, and then to the exits and the current wait of every live enrolment.
 
 use std::cmp::Reverse;
 
 use baton_model::ids::EnrolmentId;
 
-use super::goals::GoalSignal;
-use super::{event_order, exits, goals, revenue, waits};
+use super::{conversions, event_order, exits, waits};
 use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 
 /// Lets every live enrolment react.
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, changed_facts: &ChangedFacts) {
-    let mut reached = Vec::new();
+    if let Some(event) = stimulus.event() {
+        conversions::observe(turn, event);
+    }
     let mut ended = Vec::new();
-    let goal_event = stimulus.event().filter(|event| !revenue::is_repeated_order(turn, event));
     for id in in_priority_order(turn) {
-        if let Some(event) = goal_event {
-            reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
-        }
         let at_risk = stimulus.event().and_then(|event| event_order::with_exit_on(turn, id, event));
         if exits::check(turn, id, stimulus, changed_facts).is_continue() {
             waits::check_or_exit(turn, id, stimulus, changed_facts);
         } else {
             ended.extend(at_risk);
         }
-    }
-    if let Some(event) = goal_event {
-        goals::finish(turn, event, reached, None);
     }
     if let Some(event) = stimulus.event() {
         for enrolment in &ended {

@@ -315,6 +315,7 @@ fn begin(
     experiments::note_cohort(turn, id, journey);
     turn.changed_facts.journeys.insert(journey.id.clone());
     turn.record(DecisionOutcome::Entered(enrolled), checks, None);
+    super::conversions::observe_overtaking(turn, event, journey);
     arrive(turn, id, journey, first.id.clone(), at);
     if is_queued {
         steps::wait(turn, id, WaitState::Queued, None);

@@ -9,20 +9,24 @@ use std::sync::Arc;
 
 use baton_governance::PolicyTrial;
 use baton_journey::journey::Journey;
+use baton_journey::revenue::GRACE_MAX;
 use baton_learning::to_parts;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, PolicyId, SegmentId};
+use baton_model::time::saturating_add;
 use baton_model::value::EncodedFields;
 use baton_stats::{AssignmentWeighting, CounterDelta, CounterKey, CounterKind, CounterValue, StatsSubject, VariantRef};
+use jiff::Timestamp;
 
-use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
+use super::goals::{self, GoalMatch, GoalSignal, GoalWatcher};
 use super::participants;
 use crate::state::experiments::ExperimentOwner;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::{
-    AnalyticsState, ConversionWatch, EnrolmentVariant, ExperimentState, HoldoutSide, TrialArm, TrialStratum, UnitTrial,
+    AnalyticsState, ConversionWatch, EnrolmentVariant, ExperimentState, HoldoutSide, Standing, TrialArm, TrialStratum,
+    UnitTrial,
 };
 
 /// Under which weights a unit that is new to an A/B test got its variant.
@@ -50,6 +54,7 @@ pub(super) fn record_holdout_side(
     if known.contains_key(&id) || known.len() >= ExperimentState::HOLDOUTS_MAX {
         return;
     }
+    make_room(turn);
     // The side is recorded even without a goal, so that the customer is not counted as new if one is added. By then the
     // sides are no longer comparable, because re-entry rules refuse only customers who have entered.
     let watch = journey.has_event_goal().then(|| watch_goal(turn, journey, key, &event.properties)).flatten();
@@ -99,6 +104,7 @@ pub(crate) fn assign(
     variant: VariantRef,
     counted: Option<VariantAllocation<'_>>,
 ) {
+    make_room(turn);
     let enrolments = Arc::clone(&turn.state.enrolments);
     let Some(enrolment) = enrolments.live.get(&id) else { return };
     let known = &enrolments.experiments.assignments;
@@ -155,83 +161,149 @@ pub(super) fn note_cohort(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journe
     cohorts.push((id, segments));
 }
 
-/// Converts the trials whose goal the signal reaches, and closes those for which nothing can count any more.
-pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
+/// Adds a signal to the trials whose goal it reaches, and returns whether there are any.
+pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> bool {
     update(turn, |turn, arm, trial| {
         let ConversionWatch::Goal { until, key, context } = &trial.watch else { return None };
-        if until.is_some_and(|until| until < goals::earliest_end(turn)) {
-            return Some(UnitTrial { watch: ConversionWatch::Closed, segments: Vec::new(), ..trial.clone() });
-        }
-        if until.is_some_and(|until| until < signal.occurred_at(turn)) || (signal.is_refund() && !trial.converted) {
+        let has_converted = trial.converted || !trial.observations.is_empty();
+        // Without a window, only the first conversion counts.
+        if until.map_or(has_converted, |until| until < signal.at) || (signal.is_recalled() && !trial.converted) {
             return None;
         }
         let definitions = turn.environment.library.version(trial.version)?;
-        let (conversion, window, zone) = match arm.owner {
+        let (matched, window, zone) = match arm.owner {
             ExperimentOwner::Journey(id) => {
                 let journey = definitions.journeys.get(id)?;
                 let view =
                     EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
                 let watcher = GoalWatcher { view, enrolment: arm.enrolment, key: key.as_ref() };
-                (goals::converts(turn, watcher, signal)?, journey.window(), turn.zone_for(journey))
+                (goals::matches(turn, watcher, signal)?, journey.window(), turn.zone_for(journey))
             }
             ExperimentOwner::Policy(id) => {
                 let design = definitions.policies.get(id)?.trial.as_ref()?;
                 let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone).clone();
-                (converts_in_trial(turn, id, design, signal)?, Some(design.within), zone)
+                (matches_in_trial(turn, id, design, signal)?, Some(design.within), zone)
             }
         };
         let is_within = match until.zip(window) {
-            Some((until, window)) => signal.is_within(turn, window.before(until, &zone), until),
+            Some((until, window)) => signal.is_within(turn, arm.scope().journey(), window.before(until, &zone), until),
             // The start of the trial is not known, so only recent events count.
             None => signal.event().is_none_or(|event| {
                 !event.historical
                     && turn.at.duration_since(event.occurred_at) <= turn.environment.settings.trigger_max_age
             }),
         };
-        let value =
-            signal.add_to_total(trial.value, conversion.amount.and_then(Result::ok).unwrap_or_default()) - trial.value;
-        is_within.then(|| convert(turn, arm, trial, value, conversion.amount.is_some() && until.is_some()))
+        let mut next = is_within.then(|| trial.clone())?;
+        trial
+            .start()
+            .observe(&mut next.observations, matched.observation(signal), &turn.state.enrolments.analytics.conversions)
+            .then_some(next)
+    })
+}
+
+/// Brings the trials up to date with the log of conversions, and counts the difference.
+pub(super) fn count_changes(turn: &mut Turn<'_>) {
+    update(turn, |turn, arm, trial| {
+        let mut observations = trial.observations.clone();
+        let changes = trial.start().update(&mut observations, &turn.state.enrolments.analytics.conversions);
+        for (sign, change) in &changes {
+            count_change(turn, arm, trial, *sign, change.before, change.after);
+        }
+        (observations != trial.observations).then(|| UnitTrial { observations, ..trial.clone() })
+    });
+}
+
+/// Returns the present total of each series of observations, in the order of [`ExperimentState::update_series`].
+pub(super) fn totals(turn: &mut Turn<'_>) -> Vec<f64> {
+    let mut totals = Vec::new();
+    experiments_mut(turn).update_series(|start, observations| {
+        totals.push(start.after(observations).total);
+        start
+    });
+    totals
+}
+
+/// Replaces the total that each series starts from. `start_of` gets its position, its start and its present total.
+pub(super) fn rebase(turn: &mut Turn<'_>, start_of: impl Fn(usize, Standing, f64) -> f64) {
+    let mut positions = 0..;
+    experiments_mut(turn).update_series(|start, observations| {
+        let total = start_of(positions.next().unwrap_or_default(), start, start.after(observations).total);
+        Standing { total, ..start }
+    });
+}
+
+/// Makes the observations before `cutoff` final.
+pub(super) fn absorb_before(turn: &mut Turn<'_>, cutoff: Timestamp) {
+    experiments_mut(turn).update_series(|start, observations| start.absorb_before(observations, cutoff));
+}
+
+/// Closes the trials, and forgets the participants, for which nothing after `cutoff` can count.
+pub(super) fn close_before(turn: &mut Turn<'_>, cutoff: Timestamp) {
+    update(turn, |_, _, trial| {
+        let ConversionWatch::Goal { until, .. } = trial.watch else { return None };
+        let is_over = trial.observations.is_empty() && until.map_or(trial.converted, |until| until < cutoff);
+        is_over.then(|| UnitTrial { watch: ConversionWatch::Closed, segments: Vec::new(), ..trial.clone() })
     });
     if turn.state.enrolments.experiments.absorbed.iter().any(|(_, side)| side.trial.watch == ConversionWatch::Closed) {
         experiments_mut(turn).absorbed.retain(|(_, side)| side.trial.watch != ConversionWatch::Closed);
     }
+    participants::forget_before(turn, cutoff);
 }
 
-/// Whether the signal reaches the goal of a policy's trial.
-pub(super) fn converts_in_trial(
+/// If a further experiment might not fit, gives up the windows for which no verdict waits any more.
+pub(super) fn make_room(turn: &mut Turn<'_>) {
+    if turn.state.enrolments.experiments.is_crowded() {
+        let refund = turn.current.revenue.as_ref().and_then(|revenue| revenue.refund.as_ref());
+        let awaited = refund.map_or(GRACE_MAX, |refund| refund.return_period.max(GRACE_MAX));
+        let cutoff = saturating_add(turn.at, -awaited);
+        absorb_before(turn, cutoff);
+        close_before(turn, cutoff);
+    }
+}
+
+/// Returns the match if the signal reaches the goal of a policy's trial.
+pub(super) fn matches_in_trial(
     turn: &mut Turn<'_>,
     policy: &PolicyId,
     design: &PolicyTrial,
     signal: GoalSignal<'_>,
-) -> Option<GoalConversion> {
-    let GoalSignal::Event(event) = signal else { return None };
+) -> Option<GoalMatch> {
+    let event = signal.event().filter(|_| !signal.is_recalled())?;
     let view = EvaluationView { policy: Some(policy), event: Some(event), ..EvaluationView::default() };
     let is_goal = turn.has_name(event, &design.event)
         && design.filter.as_ref().is_none_or(|rule| turn.evaluate(rule, view).value);
-    is_goal.then(|| GoalConversion::from_expression(turn, design.value.as_ref(), view))
+    is_goal.then(|| GoalMatch::from_expression(turn, design.value.as_ref(), view))
 }
 
 /// Converts the trials that wait for this enrolment to reach a goal.
 pub(super) fn convert_enrolment(turn: &mut Turn<'_>, id: EnrolmentId) {
     update(turn, |turn, arm, trial| {
-        (arm.enrolment == Some(id) && trial.watch == ConversionWatch::Enrolment)
-            .then(|| convert(turn, arm, trial, 0.0, false))
+        (arm.enrolment == Some(id) && trial.watch == ConversionWatch::Enrolment).then(|| {
+            count_change(turn, arm, trial, 1, trial.start(), Standing { converted: true, ..trial.start() });
+            UnitTrial { converted: true, watch: ConversionWatch::Closed, ..trial.clone() }
+        })
     });
 }
 
-/// Replaces the trials for which `next` gives another.
-fn update(turn: &mut Turn<'_>, mut next: impl FnMut(&mut Turn<'_>, TrialArm<'_>, &UnitTrial) -> Option<UnitTrial>) {
+/// Replaces the trials for which `next` gives another, and returns whether there are any.
+fn update(
+    turn: &mut Turn<'_>,
+    mut next: impl FnMut(&mut Turn<'_>, TrialArm<'_>, &UnitTrial) -> Option<UnitTrial>,
+) -> bool {
     if turn.state.enrolments.experiments.trials().next().is_none() {
-        return;
+        return false;
     }
     let before = Arc::clone(&turn.state.enrolments);
-    for (index, (arm, trial)) in before.experiments.trials().enumerate() {
-        if let Some(next) = next(turn, arm, trial)
-            && let Some(trial) = experiments_mut(turn).trials_mut().nth(index)
-        {
+    let trials = before.experiments.trials().enumerate();
+    let changed: Vec<_> = trials.filter_map(|(index, (arm, trial))| Some((index, next(turn, arm, trial)?))).collect();
+    drop(before);
+    let has_changed = !changed.is_empty();
+    for (index, next) in changed {
+        if let Some(trial) = experiments_mut(turn).trials_mut().nth(index) {
             *trial = next;
         }
     }
+    has_changed
 }
 
 /// Returns what a new trial waits for, or `None` if there is no room for the context. The unit could then never
@@ -248,16 +320,29 @@ fn watch_goal(
     has_room.then(|| ConversionWatch::Goal { until, key: key.cloned(), context: context.cloned() })
 }
 
-/// Counts a conversion, and returns the updated trial. One that `stays_open` adds up the value of further conversions.
-fn convert(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, value: f64, stays_open: bool) -> UnitTrial {
-    let total = trial.value + value;
+/// Counts a change of a unit's standing, or takes it back.
+fn count_change(
+    turn: &mut Turn<'_>,
+    arm: TrialArm<'_>,
+    trial: &UnitTrial,
+    sign: i8,
+    before: Standing,
+    after: Standing,
+) {
     let held_out = arm.held_out;
-    let converted = CounterValue { value, ..CounterValue::from_count((!trial.converted).into()) };
-    let squares = CounterValue { value: total * total - trial.value * trial.value, ..CounterValue::default() };
-    count(turn, arm, trial, &CounterKind::Converted { held_out }, &converted);
-    count(turn, arm, trial, &CounterKind::Squares { held_out }, &squares);
-    let watch = if stays_open { trial.watch.clone() } else { ConversionWatch::Closed };
-    UnitTrial { converted: true, value: total, watch, ..trial.clone() }
+    let signed = |count: bool, value: f64| CounterValue {
+        value: f64::from(sign) * value,
+        ..CounterValue::from_count(i64::from(sign) * i64::from(count))
+    };
+    let squares = after.total * after.total - before.total * before.total;
+    count(
+        turn,
+        arm,
+        trial,
+        &CounterKind::Converted { held_out },
+        &signed(!before.converted, after.total - before.total),
+    );
+    count(turn, arm, trial, &CounterKind::Squares { held_out }, &signed(false, squares));
 }
 
 /// Counts a new unit. If the trial has a stratum, `chance` is the probability with which the unit got its arm.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_model::reason::{Reason, ReasonCode};
 
 use super::retention::ExpiredRows;
-use super::{arm_timers, retention, wake_sources};
+use super::{arm_timers, conversions, retention, wake_sources};
 use crate::turn::{AbortReason, Turn, TurnOutput};
 use crate::{HistoryInput, TimerChange, WakeViolation};
 
@@ -38,6 +38,7 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<FinishOutput, AbortReason> {
         ));
     }
     crate::conversation::finish(turn);
+    conversions::finish(turn);
     let removed = retention::apply(turn);
     let has_stale_rules = !turn.changed_facts.is_empty();
     if turn.state.enrolments.has_stale_rules != has_stale_rules {

@@ -1,98 +1,122 @@
-//! Detects conversions: signals that reach a journey's goal while an enrolment is live, or within the goal's window
-//! after it has ended. An event counts by the time at which it occurred, and a refund by the time of its order.
-//!
-//! A repeated order reaches no goal, so callers check [`revenue::is_repeated_order`] first.
+//! Finds the enrolments whose goal an event or a delivery report reaches. It counts by the time at which it occurred,
+//! so the window of an ended enrolment is kept for as long as a late event can arrive.
 
-use std::collections::BTreeSet;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
 use baton_journey::goal::{Goal, GoalTrigger};
-use baton_journey::journey::Journey;
-use baton_journey::revenue::LATENESS_DEFAULT;
+use baton_journey::journey::{EntryTrigger, Journey};
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::{DecisionOutcome, EnrolmentRef};
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::ids::{EnrolmentId, SendId};
+use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::{MessageStatus, OutboundMessage};
-use baton_model::text_id::CorrelationKey;
+use baton_model::text_id::{CorrelationKey, JourneyId};
 use baton_model::time::saturating_add;
 use baton_model::value::{EncodedFields, Value};
 use baton_rules::Expression;
-use baton_stats::{CounterKind, CounterValue, UnvaluedReason};
-use jiff::Timestamp;
+use baton_stats::UnvaluedReason;
+use jiff::{SignedDuration, Timestamp};
 
 use super::enrolments::in_priority_order;
-use super::missed_events::MissedEvents;
-use super::revenue::RefundShare;
-use super::{attribution, experiments, patterns};
-use super::{participants, revenue};
+use super::{experiments, patterns, revenue};
 use crate::state::experiments::CONTEXTS_WEIGHT_MAX;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check;
-use crate::{Enrolment, Enrolments, OpenGoal};
+use crate::{ConversionValue, Enrolment, Enrolments, EventStamp, GoalRole, Observation, OpenGoal, ReachedGoal};
 
 /// The largest value of one conversion or observation. The sum of the squares of such values stays finite.
 const AMOUNT_MAX: f64 = 1e15;
 
-/// What a delivery report says about a message for the first time.
-pub(crate) struct NewStatuses {
-    pub statuses: Vec<MessageStatus>,
-    /// A person has opened it. A machine may have done so before.
-    pub is_opened_by_person: bool,
-}
-
-/// Something that may reach goals.
+/// What may reach a goal.
 #[derive(Clone, Copy)]
-pub(crate) enum GoalSignal<'s> {
-    /// An event.
+pub(super) enum GoalCause<'s> {
     Event(&'s StoredEvent),
     /// A message has just reached these statuses.
-    Statuses(&'s OutboundMessage, &'s NewStatuses),
-    /// This order is refunded.
-    Refund(&'s StoredEvent, RefundShare),
+    Statuses(&'s OutboundMessage, &'s [MessageStatus]),
+}
+
+/// An event or a report, with the circumstances under which it was accepted.
+#[derive(Clone, Copy)]
+pub(super) struct GoalSignal<'s> {
+    pub cause: GoalCause<'s>,
+    /// When it occurred.
+    pub at: Timestamp,
+    pub received_at: Timestamp,
+    pub version: DefinitionsVersion,
+    /// The stamp under which the log has it already.
+    pub known: Option<EventStamp>,
+    pub sighting: Sighting,
+}
+
+/// Why a signal is shown to the goals.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sighting {
+    /// It has just arrived.
+    New,
+    /// It is an event of the history that some windows have not seen.
+    Missed,
+    /// It is an order from before the customer had a log, so it only concerns revenue that has been reached.
+    Recalled {
+        /// Data format 10 has listed the orders that it counted for goals with refunds, and this is none of them.
+        is_unlisted: bool,
+    },
 }
 
 impl<'s> GoalSignal<'s> {
+    /// Creates the signal of something that is accepted now.
+    pub(super) fn new(turn: &Turn<'_>, cause: GoalCause<'s>) -> Self {
+        let (at, received_at) = match cause {
+            GoalCause::Event(event) => (event.occurred_at, event.received_at),
+            GoalCause::Statuses(..) => (turn.at, turn.at),
+        };
+        Self { cause, at, received_at, version: turn.current.version, known: None, sighting: Sighting::New }
+    }
+
+    pub(super) fn is_recalled(self) -> bool {
+        matches!(self.sighting, Sighting::Recalled { .. })
+    }
+
     pub(super) fn event(self) -> Option<&'s StoredEvent> {
-        match self {
-            Self::Event(event) | Self::Refund(event, _) => Some(event),
-            Self::Statuses(..) => None,
-        }
+        if let GoalCause::Event(event) = self.cause { Some(event) } else { None }
     }
 
-    pub(super) fn is_refund(self) -> bool {
-        matches!(self, Self::Refund(..))
+    pub(super) fn stamp(self) -> EventStamp {
+        self.known.unwrap_or_else(|| match self.cause {
+            GoalCause::Event(event) => EventStamp::for_event(event),
+            GoalCause::Statuses(send, _) => EventStamp::undated(self.at, &send.id.0.to_be_bytes()),
+        })
     }
 
-    pub(super) fn occurred_at(self, turn: &Turn<'_>) -> Timestamp {
-        self.event().map_or(turn.at, |event| event.occurred_at)
-    }
-
-    /// The documents under which it counts. For a refund, they are those under which its order was counted.
+    /// The documents under which it counts.
     pub(super) fn definitions<'t>(self, turn: &Turn<'t>) -> &'t Definitions {
         let library = turn.environment.library;
-        let of_order = if let Self::Refund(_, refunded) = self { library.version(refunded.version) } else { None };
-        of_order.unwrap_or(library.current())
+        library.version(self.version).unwrap_or(library.current())
     }
 
-    /// Whether the signal occurred within a window, and has arrived in time. The start is compared in whole seconds,
+    /// Whether the signal occurred within a window of a journey or policy. The start is compared in whole seconds,
     /// because timestamps often lack the fraction.
-    pub(super) fn is_within(self, turn: &Turn<'_>, since: Timestamp, until: Timestamp) -> bool {
-        let at = self.occurred_at(turn);
-
-        // The order that opens a window is not in it, so neither is its refund.
-        let is_trigger = matches!(
-            self,
-            Self::Refund(order, _)
-                if (order.received_at <= since || at == since) && !turn.current.index.triggered_by(order).is_empty()
-        );
-        !is_trigger && since.as_second() <= at.as_second() && at <= until && earliest_end(turn) <= until
-    }
-
-    /// Adds `value` to `total`. A refund subtracts no more than was counted.
-    pub(super) fn add_to_total(self, total: f64, value: f64) -> f64 {
-        if self.is_refund() { (total + value).max(total.min(0.0)) } else { total + value }
+    pub(super) fn is_within(
+        self,
+        turn: &Turn<'_>,
+        journey: Option<&JourneyId>,
+        since: Timestamp,
+        until: Timestamp,
+    ) -> bool {
+        // The event that opens a window is not in it. A new event is shown to the goals before it opens any.
+        let may_have_opened = || {
+            let journey = journey.and_then(|id| turn.current.journeys.get(id));
+            journey.zip(self.event()).is_some_and(|(journey, event)| {
+                matches!(journey.entry.on, EntryTrigger::Segment { .. }) || journey.entry.events.contains(&event.name)
+            })
+        };
+        let is_earlier = self.sighting != Sighting::New
+            && ((self.at < since && self.received_at <= since) || (self.at == since && may_have_opened()));
+        since.as_second() <= self.at.as_second() && self.at <= until && !is_earlier
     }
 }
 
@@ -106,97 +130,44 @@ pub(super) struct GoalWatcher<'w> {
     pub key: Option<&'w CorrelationKey>,
 }
 
-/// A goal that is reached.
-pub(super) struct GoalConversion {
+/// A goal that a signal matches.
+pub(super) struct GoalMatch {
     /// The value to show in the decision record.
-    pub value: Option<Value>,
-    /// The numeric value, or why it is unknown. It is `None` if the goal defines no value, and negative for a refund.
-    pub amount: Option<Result<f64, UnvaluedReason>>,
+    shown: Option<Value>,
+    pub value: ConversionValue,
+    is_revenue: bool,
 }
 
-impl GoalConversion {
-    /// Creates a conversion with the value of the goal's expression, if it has one.
+impl GoalMatch {
+    /// Creates a match with the value of the goal's expression, if it has one.
     pub(super) fn from_expression(
         turn: &mut Turn<'_>,
         expression: Option<&Expression>,
         view: EvaluationView<'_>,
     ) -> Self {
-        let value = expression.and_then(|expression| turn.value(expression, view));
-        Self { amount: expression.map(|_| goal_value(value.as_ref()).ok_or(UnvaluedReason::MissingValue)), value }
+        let shown = expression.and_then(|expression| turn.value(expression, view));
+        let amount = goal_value(shown.as_ref()).map(ConversionValue::Known);
+        let missing = expression.map(|_| ConversionValue::Unknown(UnvaluedReason::MissingValue));
+        Self { value: amount.or(missing).unwrap_or(ConversionValue::Undefined), shown, is_revenue: false }
+    }
+
+    /// Returns it as an experiment observes it.
+    pub(super) fn observation(&self, signal: GoalSignal<'_>) -> Observation {
+        Observation { event: signal.stamp(), value: self.value, is_revenue: self.is_revenue, counted: None }
     }
 }
 
-/// An enrolment whose goal a signal has reached.
-pub(super) struct ReachedGoal {
-    pub enrolled: EnrolmentRef,
-    /// The journey in the enrolment's version.
-    pub journey: Arc<Journey>,
-    pub key: Option<CorrelationKey>,
-    /// The value, if there is one. It is negative for a refund.
-    pub value: Option<f64>,
+/// The time in which an enrolment's goal counts.
+struct GoalWindow {
+    enrolled: EnrolmentRef,
+    since: Timestamp,
+    until: Timestamp,
+    is_reached: bool,
 }
 
-/// Checks a delivery report against the goals.
-pub(crate) fn observe_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &NewStatuses) {
-    let signal = GoalSignal::Statuses(send, statuses);
-    let reached = check_enrolment(turn, send.enrolment, signal).into_iter().collect();
-    settle(turn, signal, reached, None);
-}
-
-/// Checks a historical event against the goals.
-pub(crate) fn observe_historical(turn: &mut Turn<'_>, event: &StoredEvent) {
-    if !revenue::is_repeated_order(turn, event) {
-        let reached = check_live(turn, GoalSignal::Event(event));
-        finish(turn, event, reached, None);
-    }
-}
-
-/// Checks a signal against the goal of a live enrolment. Only a revenue goal counts more than once.
-pub(super) fn check_enrolment(turn: &mut Turn<'_>, id: EnrolmentId, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
-    let enrolment = turn.enrolment(id)?;
-    let journey = turn.journey_of(enrolment)?;
-    let is_reached = enrolment.goal_reached;
-    let goal =
-        journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal) && (!is_reached || goal.revenue.is_some()))?;
-    let until = last_instant(turn, &journey, goal, enrolment.entered_at).unwrap_or(Timestamp::MAX);
-    if !signal.is_within(turn, enrolment.entered_at.min(enrolment.event.occurred_at), until) {
-        return None;
-    }
-    let key = enrolment.key.clone();
-    let enrolled = enrolment.enrolled();
-    let watcher =
-        GoalWatcher { view: EvaluationView::for_enrolment(&journey, id), enrolment: Some(id), key: key.as_ref() };
-    let conversion = converts(turn, watcher, signal)?;
-    let value = conversion.amount.and_then(Result::ok);
-    count(turn, enrolled.clone(), conversion, signal, is_reached)?;
-    turn.enrolment_mut(id)?.goal_reached = true;
-    Some(ReachedGoal { enrolled, journey, key, value })
-}
-
-/// Checks the event against ended enrolments and experiments, credits messages, and applies any resulting refund.
-/// `reached` has the conversions of the live enrolments. `missed` is set if the event comes from a merge.
-pub(super) fn finish(
-    turn: &mut Turn<'_>,
-    event: &StoredEvent,
-    reached: Vec<ReachedGoal>,
-    missed: Option<&MissedEvents<'_>>,
-) {
-    let has_reached_live = !reached.is_empty();
-    let counted_before = turn.output.counted.len();
-    let touches = settle(turn, GoalSignal::Event(event), reached, missed);
-    if has_reached_live || turn.output.counted.len() > counted_before {
-        revenue::remember_order(turn, event, touches);
-    }
-    let known = |turn: &Turn<'_>| missed.map_or_else(|| revenue::events_up_to(turn, event), MissedEvents::known);
-    if is_watching(&turn.state.enrolments)
-        && turn.renamed_since.is_none()
-        && let Some((order, refunded)) = revenue::find_refund(turn, event, known)
-    {
-        let signal = GoalSignal::Refund(&order, refunded);
-        let reached = check_live(turn, signal);
-        settle(turn, signal, reached, missed);
-    }
-}
+/// For each enrolment, the earliest conversion that can be its first, and whether that is repeated. It is computed when
+/// a signal first needs it.
+type FirstConversions = OnceCell<BTreeMap<EnrolmentId, (EventStamp, bool)>>;
 
 /// Whether any enrolment or experiment may still convert.
 pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enrolments) -> bool {
@@ -206,89 +177,155 @@ pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enr
         || experiments.trials().next().is_some()
 }
 
-/// Returns the cut-off for late events: a window that ended before it is closed.
-pub(super) fn earliest_end(turn: &Turn<'_>) -> Timestamp {
-    let refund = turn.current.revenue.as_ref().and_then(|revenue| revenue.refund.as_ref());
-    let lateness = refund.map_or(LATENESS_DEFAULT, |refund| refund.return_period.max(LATENESS_DEFAULT));
-    turn.at.checked_sub(lateness).unwrap_or(Timestamp::MIN)
-}
-
-fn check_live(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<ReachedGoal> {
-    in_priority_order(turn).into_iter().filter_map(|id| check_enrolment(turn, id, signal)).collect()
-}
-
-/// Checks a signal against ended enrolments and experiments, and then adds its value to journeys and their messages.
-/// An order counts once in each journey, even if the windows of several enrolments contain it. Returns the credited
-/// messages.
-fn settle(
-    turn: &mut Turn<'_>,
-    signal: GoalSignal<'_>,
-    reached: Vec<ReachedGoal>,
-    missed: Option<&MissedEvents<'_>>,
-) -> Vec<SendId> {
-    let reached = check_others(turn, signal, reached);
-    let at = signal.occurred_at(turn);
-    let mut journeys = BTreeSet::new();
-    for goal in &reached {
-        let Some(value) = goal.value else { continue };
-        let is_counted = missed.is_some_and(|missed| missed.was_counted(turn, goal, signal))
-            || (goal.journey.revenue().is_some() && !journeys.insert(&goal.journey.id));
-        if !is_counted {
-            turn.count_enrolment(
-                &goal.enrolled,
-                at,
-                CounterKind::Goal,
-                CounterValue { value, ..CounterValue::default() },
-            );
-        }
+/// Returns the goals that a signal reaches, except those for which the log has it already. Each comes with whether the
+/// signal is the earliest conversion of its enrolment.
+pub(super) fn reached_by(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<(ReachedGoal, bool)> {
+    let firsts = &FirstConversions::new();
+    let live = match signal.cause {
+        GoalCause::Event(_) => in_priority_order(turn),
+        GoalCause::Statuses(send, _) => vec![send.enrolment],
+    };
+    let mut reached: Vec<_> = live.into_iter().filter_map(|id| check_live(turn, id, signal, firsts)).collect();
+    let ended = turn.state.enrolments.open_goals.iter().filter(|ended| signal.at <= ended.until);
+    let has_begun = |ended: &&OpenGoal| ended.since.is_none_or(|since| since.as_second() <= signal.at.as_second());
+    for ended in ended.filter(has_begun).cloned().collect::<Vec<_>>() {
+        reached.extend(check_ended(turn, &ended, signal, firsts));
     }
-    if missed.is_some() {
-        attribution::credit_missed(turn, signal, &reached)
-    } else {
-        attribution::credit(turn, signal, &reached)
-    }
-}
-
-/// Checks a signal against ended enrolments and experiments. Returns `reached` with the converted enrolments added.
-fn check_others(turn: &mut Turn<'_>, signal: GoalSignal<'_>, mut reached: Vec<ReachedGoal>) -> Vec<ReachedGoal> {
-    let mut index = 0;
-    while let Some(ended) = turn.state.enrolments.open_goals.get(index) {
-        let mut stays_open = earliest_end(turn) <= ended.until;
-        if signal.occurred_at(turn) <= ended.until
-            && reached.iter().all(|goal| goal.enrolled.enrolment != ended.enrolment)
-            && let ended = ended.clone()
-            && let Some(reached_goal) = check_ended(turn, &ended, signal)
-        {
-            stays_open = reached_goal.journey.revenue().is_some();
-            reached.push(reached_goal);
-            Arc::make_mut(&mut turn.state.enrolments).open_goals[index].is_reached = true;
-        }
-        if stays_open {
-            index += 1;
-        } else {
-            Arc::make_mut(&mut turn.state.enrolments).open_goals.remove(index);
-        }
-    }
-    experiments::observe(turn, signal);
-    participants::watch(turn, signal);
     reached
 }
 
-/// Keeps watching the goal of an ended enrolment until its window closes.
+fn check_live(
+    turn: &mut Turn<'_>,
+    id: EnrolmentId,
+    signal: GoalSignal<'_>,
+    firsts: &FirstConversions,
+) -> Option<(ReachedGoal, bool)> {
+    let enrolment = turn.enrolment(id)?;
+    let journey = turn.journey_of(enrolment)?;
+    let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
+    let window = GoalWindow {
+        enrolled: enrolment.enrolled(),
+        since: first_instant(enrolment),
+        until: last_instant(turn, &journey, goal, enrolment.entered_at).unwrap_or(Timestamp::MAX),
+        is_reached: enrolment.goal_reached,
+    };
+    let key = enrolment.key.clone();
+    let view = EvaluationView::for_enrolment(&journey, id);
+    let reached = reach(turn, window, GoalWatcher { view, enrolment: Some(id), key: key.as_ref() }, signal, firsts)?;
+    turn.enrolment_mut(id)?.goal_reached = true;
+    Some(reached)
+}
+
+fn check_ended(
+    turn: &mut Turn<'_>,
+    ended: &OpenGoal,
+    signal: GoalSignal<'_>,
+    firsts: &FirstConversions,
+) -> Option<(ReachedGoal, bool)> {
+    let journey = turn.environment.library.version(ended.version)?.journeys.get(&ended.journey)?;
+    let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
+    let window = GoalWindow {
+        enrolled: EnrolmentRef { enrolment: ended.enrolment, journey: ended.journey.clone(), version: ended.version },
+        since: ended.since.or_else(|| Some(goal.within?.before(ended.until, &turn.zone_for(journey))))?,
+        until: ended.until,
+        is_reached: ended.is_reached,
+    };
+    let view = EvaluationView { journey: Some(journey), context: ended.context.as_ref(), ..EvaluationView::default() };
+    let watcher = GoalWatcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() };
+    let reached = reach(turn, window, watcher, signal, firsts)?;
+    let stays_open = goal.revenue.is_some() || counts_late(turn, goal);
+    if !ended.is_reached {
+        Arc::make_mut(&mut turn.state.enrolments).open_goals.retain_mut(|open| {
+            open.is_reached |= open.enrolment == ended.enrolment;
+            stays_open || open.enrolment != ended.enrolment
+        });
+    }
+    Some(reached)
+}
+
+/// Evaluates a goal, and writes the decision record if the enrolment had not reached it.
+fn reach(
+    turn: &mut Turn<'_>,
+    window: GoalWindow,
+    watcher: GoalWatcher<'_>,
+    signal: GoalSignal<'_>,
+    firsts: &FirstConversions,
+) -> Option<(ReachedGoal, bool)> {
+    let GoalWindow { enrolled, since, until, is_reached } = window;
+    let id = enrolled.enrolment;
+    let log = &turn.state.enrolments.analytics.conversions;
+    let known = signal.known.and_then(|stamp| log.get(stamp));
+    if !signal.is_within(turn, Some(&enrolled.journey), since, until)
+        || (signal.is_recalled() && !is_reached)
+        || known.is_some_and(|known| known.goals.iter().any(|goal| goal.enrolled.enrolment == id))
+    {
+        return None;
+    }
+    let all_firsts = || log.firsts().into_iter().map(|(id, first)| (id, (first.event, first.is_repeated))).collect();
+    let first = is_reached.then(|| firsts.get_or_init(all_firsts).get(&id)).flatten();
+    let may_be_first = !is_reached || first.is_some() || signal.is_recalled();
+    let precedes = |&(first, is_repeated): &(EventStamp, bool)| is_repeated || signal.stamp().place() < first.place();
+    let is_earliest = may_be_first && first.is_none_or(precedes);
+    if !is_earliest && watcher.view.journey?.revenue().is_none() {
+        return None;
+    }
+    let GoalMatch { shown, value, is_revenue } = matches(turn, watcher, signal)?;
+    if !is_reached {
+        let cause = match signal.cause {
+            GoalCause::Event(event) => format!("{} {}", event.name, event.message_id),
+            GoalCause::Statuses(send, _) => format!("message {}", send.id),
+        };
+        experiments::convert_enrolment(turn, id);
+        let outcome = DecisionOutcome::GoalReached { enrolled: enrolled.clone(), value: shown };
+        turn.record(outcome, vec![check("goal", true, cause)], None);
+    }
+    let goal = ReachedGoal {
+        enrolled,
+        since,
+        key: watcher.key.filter(|_| !is_revenue).cloned(),
+        is_revenue,
+        value,
+        may_be_first,
+        touches: signal.event().map_or_default(|_| touches(turn, id, signal)),
+        role: GoalRole::Uncounted,
+    };
+    Some((goal, is_earliest))
+}
+
+/// Returns the messages of an enrolment that were sent before an event, and were not known to have failed when it
+/// arrived. A message to several devices counts once.
+fn touches(turn: &Turn<'_>, enrolment: EnrolmentId, event: GoalSignal<'_>) -> Vec<(Timestamp, SendId)> {
+    let mut messages = BTreeSet::new();
+    let touch = |send: OutboundMessage| {
+        let at = send.counted_at()?;
+        let is_reported = |status| send.reached_at(status).is_some_and(|at| at <= event.received_at);
+        let is_undelivered = is_reported(MessageStatus::Undelivered) && !is_reported(MessageStatus::Delivered);
+        let has_failed = (is_reported(MessageStatus::Bounced) || is_undelivered) && !is_reported(MessageStatus::Opened);
+        let is_touch = at.as_second() <= event.at.as_second()
+            && at <= event.received_at
+            && send.kind.channel.as_str() != CALL_CHANNEL
+            && send.kind.is_to_customer()
+            && !has_failed
+            && messages.insert((send.kind.step.clone(), send.visit, send.kind.channel.clone()));
+        is_touch.then_some((at, send.id))
+    };
+    turn.state.ledger.sends().for_enrolment(enrolment).filter_map(touch).collect()
+}
+
+/// Keeps the window of an ended enrolment, unless nothing can count in it any more.
 pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
     let is_reached = reached || ended.goal_reached;
     let Some(journey) = turn.journey_of(ended) else { return };
-    let Some(goal) = journey.goal.as_ref().filter(|goal| !is_reached || goal.revenue.is_some()) else { return };
-    let earliest = earliest_end(turn);
-    let Some(until) = last_instant(turn, &journey, goal, ended.entered_at).filter(|until| earliest <= *until) else {
+    let Some(goal) = &journey.goal else { return };
+    let counts_late = counts_late(turn, goal);
+    let can_be_preceded =
+        || counts_late && turn.state.enrolments.analytics.conversions.firsts().contains_key(&ended.id);
+    let since = first_instant(ended);
+    let until = last_instant(turn, &journey, goal, ended.entered_at).or(counts_late.then(|| just_before(turn.at)));
+    let Some(until) = until.filter(|until| since <= *until) else { return };
+    if is_reached && goal.revenue.is_none() && !can_be_preceded() {
         return;
-    };
-    let is_earlier = ended.event.occurred_at.as_second() < ended.entered_at.as_second();
-    let since = is_earlier.then_some(ended.event.occurred_at);
-    let keeps_context = goal.reads_context();
-    // A long return period keeps windows that have had no order to refund. They must not displace the others.
-    let late = saturating_add(turn.at, -LATENESS_DEFAULT);
-    let importance = |goal: &OpenGoal| (goal.is_reached || late <= goal.until, goal.until);
+    }
     let open_goals = &mut Arc::make_mut(&mut turn.state.enrolments).open_goals;
     open_goals.push(OpenGoal {
         enrolment: ended.id,
@@ -296,39 +333,42 @@ pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: 
         version: ended.version,
         key: ended.key.clone(),
         until,
-        context: keeps_context.then(|| ended.context().clone()),
-        since,
+        context: goal.reads_context().then(|| ended.context().clone()),
+        since: Some(since),
         is_reached,
     });
-    if open_goals.len() > Enrolments::OPEN_GOALS_MAX
-        && let Some(least) = (0..open_goals.len()).min_by_key(|index| importance(&open_goals[*index]))
-    {
-        open_goals.remove(least);
-    }
-    let weight =
-        |goals: &[OpenGoal]| goals.iter().flat_map(|goal| &goal.context).map(EncodedFields::weight).sum::<usize>();
-    while weight(open_goals) > CONTEXTS_WEIGHT_MAX
-        && let Some(oldest) = open_goals.iter().position(|goal| goal.context.is_some())
-    {
-        open_goals.remove(oldest);
+    limit_windows(open_goals);
+}
+
+/// Removes the windows that end soonest, until the rest are within their limits.
+pub(crate) fn limit_windows(open_goals: &mut Vec<OpenGoal>) {
+    loop {
+        let contexts: usize = open_goals.iter().flat_map(|goal| &goal.context).map(EncodedFields::weight).sum();
+        let are_too_many = open_goals.len() > Enrolments::OPEN_GOALS_MAX;
+        let is_surplus = |goal: &OpenGoal| are_too_many || (contexts > CONTEXTS_WEIGHT_MAX && goal.context.is_some());
+        let surplus = open_goals.iter().enumerate().filter(|(_, goal)| is_surplus(goal));
+        let Some((position, _)) = surplus.min_by_key(|(_, goal)| goal.until) else { return };
+        open_goals.remove(position);
     }
 }
 
-/// Whether the signal reaches the goal of the watcher's journey.
-pub(super) fn converts(
-    turn: &mut Turn<'_>,
-    watcher: GoalWatcher<'_>,
-    signal: GoalSignal<'_>,
-) -> Option<GoalConversion> {
+/// Ends the window of an enrolment that has just ended, so that only earlier events count for it.
+pub(crate) fn close_window(turn: &mut Turn<'_>, id: EnrolmentId) {
+    for goal in Arc::make_mut(&mut turn.state.enrolments).open_goals.iter_mut().filter(|goal| goal.enrolment == id) {
+        goal.until = goal.until.min(just_before(turn.at));
+    }
+}
+
+/// Returns the match if the signal reaches the goal of the watcher's journey.
+pub(super) fn matches(turn: &mut Turn<'_>, watcher: GoalWatcher<'_>, signal: GoalSignal<'_>) -> Option<GoalMatch> {
     let journey = watcher.view.journey?;
-    let mut view = watcher.view;
+    let view = EvaluationView { event: signal.event(), ..watcher.view };
     let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
-    let is_reached = match (&goal.trigger, signal) {
-        (GoalTrigger::Event(pattern), GoalSignal::Event(event) | GoalSignal::Refund(event, _)) => {
-            view.event = Some(event);
+    let is_reached = match (&goal.trigger, signal.cause) {
+        (GoalTrigger::Event(pattern), GoalCause::Event(event)) => {
             patterns::matches_in(turn, pattern, journey, view, watcher.key, event)
         }
-        (GoalTrigger::Status { step, .. }, GoalSignal::Statuses(send, _)) => {
+        (GoalTrigger::Status { step, .. }, GoalCause::Statuses(send, _)) => {
             watcher.enrolment == Some(send.enrolment) && step.as_ref().is_none_or(|step| *step == send.kind.step)
         }
         _ => false,
@@ -337,13 +377,10 @@ pub(super) fn converts(
         return None;
     }
     let Some(revenue) = &goal.revenue else {
-        return Some(GoalConversion::from_expression(turn, goal.value.as_ref(), view));
+        return Some(GoalMatch::from_expression(turn, goal.value.as_ref(), view));
     };
-    let mut conversion_value = revenue::order_value(turn, revenue, signal)?;
-    if let GoalSignal::Refund(_, RefundShare { share, .. }) = signal {
-        conversion_value = Ok(-share * conversion_value.ok()?);
-    }
-    Some(GoalConversion { value: conversion_value.ok().map(Value::Double), amount: Some(conversion_value) })
+    let value = revenue::order_value(turn, revenue, signal)?;
+    Some(GoalMatch { shown: value.known().map(Value::Double), value, is_revenue: true })
 }
 
 /// Converts a value to a finite amount.
@@ -353,34 +390,27 @@ pub fn goal_value(value: Option<&Value>) -> Option<f64> {
 }
 
 pub(super) fn concerns(turn: &Turn<'_>, goal: &Goal, signal: GoalSignal<'_>) -> bool {
-    match (&goal.trigger, signal) {
-        (GoalTrigger::Event(pattern), GoalSignal::Event(event)) => turn.is_named_by(event, pattern),
-        (GoalTrigger::Status { ignores_machines: true, .. }, GoalSignal::Statuses(_, new)) => new.is_opened_by_person,
-        (GoalTrigger::Status { status, .. }, GoalSignal::Statuses(_, new)) => new.statuses.contains(status),
-        (_, GoalSignal::Refund(..)) => goal.revenue.is_some(),
+    let can_count = match signal.sighting {
+        Sighting::New | Sighting::Missed => true,
+        Sighting::Recalled { is_unlisted } => {
+            goal.revenue.as_ref().is_some_and(|it| !is_unlisted || it.refund.is_none())
+        }
+    };
+    match (&goal.trigger, signal.cause) {
+        _ if !can_count => false,
+        (GoalTrigger::Event(pattern), GoalCause::Event(event)) => turn.is_named_by(event, pattern),
+        (GoalTrigger::Status { status, .. }, GoalCause::Statuses(_, new)) => new.contains(status),
         _ => false,
     }
 }
 
-/// Checks a signal against an ended enrolment's goal.
-fn check_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
-    let journey = turn.environment.library.version(ended.version)?.journeys.get(&ended.journey)?;
-    let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
-    if !signal.is_within(turn, first_instant(turn, journey, goal, ended)?, ended.until) {
-        return None;
-    }
-    let view = EvaluationView { journey: Some(journey), context: ended.context.as_ref(), ..EvaluationView::default() };
-    let conversion =
-        converts(turn, GoalWatcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() }, signal)?;
-    let enrolled = EnrolmentRef { enrolment: ended.enrolment, journey: ended.journey.clone(), version: ended.version };
-    let value = conversion.amount.and_then(Result::ok);
-    count(turn, enrolled.clone(), conversion, signal, ended.is_reached)?;
-    Some(ReachedGoal { enrolled, journey: Arc::clone(journey), key: ended.key.clone(), value })
+/// Whether a late event can take the place of a later conversion, or count for an enrolment that has ended since.
+fn counts_late(turn: &Turn<'_>, goal: &Goal) -> bool {
+    turn.supports(DataFormat::CONTRIBUTIONS) && matches!(goal.trigger, GoalTrigger::Event(_))
 }
 
-/// The first instant at which the goal of an ended enrolment counts.
-pub(super) fn first_instant(turn: &Turn<'_>, journey: &Journey, goal: &Goal, ended: &OpenGoal) -> Option<Timestamp> {
-    ended.since.or_else(|| Some(goal.within?.before(ended.until, &turn.zone_for(journey))))
+fn first_instant(enrolment: &Enrolment) -> Timestamp {
+    enrolment.entered_at.min(enrolment.event.occurred_at)
 }
 
 /// The last instant at which the goal counts; `None` without a limit, and then only while the enrolment is live.
@@ -394,32 +424,6 @@ pub(super) fn last_instant(
     Some(within.after(entered_at, &turn.zone_for(journey)))
 }
 
-/// Counts the goal unless it `is_reached` already. Returns `None` for a refund if the enrolment has had no order.
-fn count(
-    turn: &mut Turn<'_>,
-    enrolled: EnrolmentRef,
-    conversion: GoalConversion,
-    signal: GoalSignal<'_>,
-    is_reached: bool,
-) -> Option<()> {
-    let GoalConversion { value, amount: conversion_value } = conversion;
-    let cause = match signal {
-        _ if is_reached => None,
-        GoalSignal::Event(event) => Some(format!("{} {}", event.name, event.message_id)),
-        GoalSignal::Statuses(send, _) => Some(format!("message {}", send.id)),
-        GoalSignal::Refund(..) => return None,
-    };
-    let at = signal.occurred_at(turn);
-    let lacks_value = matches!(signal, GoalSignal::Refund(_, refunded) if refunded.lacks_value);
-    if let Some(reason) = conversion_value.and_then(Result::err).or(lacks_value.then_some(UnvaluedReason::MissingValue))
-    {
-        turn.count_enrolment(&enrolled, at, CounterKind::Unvalued(reason), CounterValue::from_count(1));
-    }
-    if let Some(cause) = cause {
-        let amount = CounterValue { last_customer: Some(turn.id.clone()), ..CounterValue::from_count(1) };
-        turn.count_enrolment(&enrolled, at, CounterKind::Goal, amount);
-        experiments::convert_enrolment(turn, enrolled.enrolment);
-        turn.record(DecisionOutcome::GoalReached { enrolled, value }, vec![check("goal", true, cause)], None);
-    }
-    Some(())
+fn just_before(at: Timestamp) -> Timestamp {
+    saturating_add(at, SignedDuration::from_millis(-1))
 }

@@ -20,13 +20,14 @@ use baton_stats::{
 };
 use jiff::Timestamp;
 
-use super::experiments::{VariantAllocation, compared_segments, converts_in_trial, experiments_mut};
-use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
-use crate::CountedOrder;
+use super::experiments::{VariantAllocation, compared_segments, experiments_mut, matches_in_trial};
+use super::goals::{self, GoalMatch, GoalSignal, GoalWatcher};
+use crate::contribution::StandingChange;
 use crate::state::experiments::{ExperimentState, TrialStratum};
 use crate::state::participant::{Participant, ParticipantKind, ParticipantOwner};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
+use crate::{ConversionValue, Enrolments};
 
 /// An occasion on which a customer is given an arm, or keeps it.
 #[derive(Clone, Copy)]
@@ -132,77 +133,96 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId, trial: &PolicyT
         converted: false,
         value: 0.0,
         total: None,
+        first_window: Vec::new(),
+        continuous: Vec::new(),
     };
     add(turn, participant, chance);
 }
 
-/// Counts the value of a conversion or refund for each participant whom it concerns.
-pub(super) fn watch(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
+/// Adds a signal to the participants whose goal it reaches, and returns whether there are any.
+pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> bool {
     if turn.state.enrolments.experiments.participants.is_empty() {
-        return;
+        return false;
     }
     let before = Arc::clone(&turn.state.enrolments);
     let all = &before.experiments.participants;
-    for (index, participant) in all.iter().enumerate() {
-        if let Some(next) = observe(turn, participant, all, signal) {
-            experiments_mut(turn).participants[index] = next;
-        }
+    let next = |(index, participant)| Some((index, with_signal(turn, participant, all, signal)?));
+    let changed: Vec<_> = all.iter().enumerate().filter_map(next).collect();
+    drop(before);
+    let has_changed = !changed.is_empty();
+    for (index, next) in changed {
+        experiments_mut(turn).participants[index] = next;
     }
-    forget_finished(turn);
+    has_changed
 }
 
-fn observe(
+fn with_signal(
     turn: &mut Turn<'_>,
     participant: &Participant,
     all: &[Participant],
     signal: GoalSignal<'_>,
 ) -> Option<Participant> {
-    let at = signal.occurred_at(turn);
-    let is_in_first_window = at <= participant.until;
-    let has_joined = |participant: &Participant| signal.is_within(turn, participant.since, at.max(participant.until));
-    let continues = participant.continues(signal.definitions(turn), at, all.iter().filter(|other| has_joined(other)));
+    let at = signal.at;
+    let has_joined = |participant: &Participant| {
+        signal.is_within(turn, participant.owner.journey(), participant.since, at.max(participant.until))
+    };
+    let is_in_first_window = at <= participant.until && (!signal.is_recalled() || participant.converted);
+    let continues = participant.total.is_some_and(|total| !signal.is_recalled() || total != 0.0)
+        && participant.continues(signal.definitions(turn), at, all.iter().filter(|other| has_joined(other)));
     if !(is_in_first_window || continues) || !has_joined(participant) {
         return None;
     }
-    let conversion_value = converts(turn, participant, signal)?.amount;
+    let observation = matches(turn, participant, signal)?.observation(signal);
     let mut next = participant.clone();
-    let mut count =
-        |horizon, statistic, amount| turn.output.counted.extend(participant.facts(horizon, at, statistic, amount));
-    if is_in_first_window && !participant.converted && !signal.is_refund() {
-        count(ObservationHorizon::FirstWindow, ParticipantStat::Converted, CounterValue::from_count(1));
-        next.converted = true;
+    let mut is_added = false;
+    for (horizon, start, observations) in next.series_mut() {
+        let is_observed = if horizon == ObservationHorizon::FirstWindow { is_in_first_window } else { continues };
+        is_added |=
+            is_observed && start.observe(observations, observation, &turn.state.enrolments.analytics.conversions);
     }
-    let Some(conversion_value) = conversion_value else { return Some(next) };
-    let first = is_in_first_window.then_some((ObservationHorizon::FirstWindow, &mut next.value));
-    let continuous = next.total.as_mut().filter(|_| continues).map(|total| (ObservationHorizon::Continuous, total));
-    for (horizon, total) in first.into_iter().chain(continuous) {
-        if !signal.is_refund() {
-            count(
-                horizon,
-                if conversion_value.is_ok() { ParticipantStat::Valued } else { ParticipantStat::Unvalued },
-                CounterValue::from_count(1),
-            );
-        }
-        let after = signal.add_to_total(*total, conversion_value.unwrap_or_default());
-        ParticipantStat::deltas_for_change(*total, after)
-            .for_each(|(statistic, amount)| count(horizon, statistic, amount));
-        *total = after;
-    }
-    Some(next)
+    is_added.then_some(next)
 }
 
-/// Whether the signal reaches the goal of the participant's experiment.
-fn converts(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<GoalConversion> {
+/// Brings the participants up to date with the log of conversions, and counts the difference.
+pub(super) fn count_changes(turn: &mut Turn<'_>) {
+    let Enrolments { experiments, analytics, .. } = Arc::make_mut(&mut turn.state.enrolments);
+    for participant in &mut experiments.participants {
+        let mut changes = Vec::new();
+        // An id that is merged into another participant counts only for its first window, whenever the merge happens.
+        let end = (participant.kind == ParticipantKind::Enrolment).then_some(participant.until);
+        for (horizon, start, observations) in participant.series_mut() {
+            let ended = end.map_or_default(|end| start.end_at(observations, end));
+            let updated = start.update(observations, &analytics.conversions);
+            changes.extend(ended.into_iter().chain(updated).map(|change| (horizon, change)));
+        }
+        for (horizon, (sign, StandingChange { at, value, before, after })) in changes {
+            let valued = match value {
+                ConversionValue::Undefined => None,
+                ConversionValue::Known(_) => Some(ParticipantStat::Valued),
+                ConversionValue::Unknown(_) => Some(ParticipantStat::Unvalued),
+            };
+            let counts = valued.into_iter().chain((!before.converted).then_some(ParticipantStat::Converted));
+            let counts = counts.map(|statistic| (statistic, CounterValue::from_count(sign.into())));
+            let (from, to) = if sign > 0 { (before.total, after.total) } else { (after.total, before.total) };
+            for (statistic, amount) in counts.chain(ParticipantStat::deltas_for_change(from, to)) {
+                turn.output.counted.extend(participant.facts(horizon, at, statistic, amount));
+            }
+        }
+    }
+}
+
+/// Returns the match if the signal reaches the goal of the participant's experiment.
+fn matches(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<GoalMatch> {
     let library = turn.environment.library;
     let id = match &participant.owner {
         ParticipantOwner::Journey(id) => id,
         ParticipantOwner::Policy(id) => {
             let trial = library.version(participant.version)?.policies.get(id)?.trial.as_ref()?;
-            return converts_in_trial(turn, id, trial, signal);
+            return matches_in_trial(turn, id, trial, signal);
         }
     };
     let definitions = signal.definitions(turn);
-    let at = signal.occurred_at(turn);
+    let at = signal.at;
     // An earlier design can be observed for a long time, during which other events must not load its version.
     let present_goal = participant.recurring_holdout(definitions, at).and_then(|journey| journey.goal.as_ref());
     if at > participant.until && present_goal.is_some_and(|goal| !goals::concerns(turn, goal, signal)) {
@@ -212,7 +232,7 @@ fn converts(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'
     let journey = running.or_else(|| library.version(participant.version)?.journeys.get(id))?;
     participant.entries.iter().rev().find_map(|(key, context)| {
         let view = EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
-        goals::converts(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
+        goals::matches(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
     })
 }
 
@@ -239,14 +259,16 @@ fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocati
         converted: false,
         value: 0.0,
         total: (has_value && journey.allows_reentry() && kind != ParticipantKind::Enrolment).then_some(0.0),
+        first_window: Vec::new(),
+        continuous: Vec::new(),
     };
     add(turn, participant, chance);
     Some(())
 }
 
-/// Forgets the participants that are finished, and returns whether there is room for another.
+/// Returns whether there is room for another participant, if need be instead of finished ones.
 fn make_room(turn: &mut Turn<'_>) -> bool {
-    forget_finished(turn);
+    super::experiments::make_room(turn);
     turn.state.enrolments.experiments.participants.len() < ExperimentState::PARTICIPANTS_MAX
 }
 
@@ -331,10 +353,9 @@ fn split_of<'j>(journey: &'j Journey, variant: &VariantRef) -> Option<&'j SplitS
     journey.splits().find(|(step, _)| **step == variant.split).map(|(_, split)| split)
 }
 
-/// Removes the participants for whom nothing can count any more, and who cannot join the same design again.
-fn forget_finished(turn: &mut Turn<'_>) {
+/// Removes the participants for whom nothing from `earliest` on can count, and who cannot join the same design again.
+pub(super) fn forget_before(turn: &mut Turn<'_>, earliest: Timestamp) {
     let library = turn.environment.library;
-    let earliest = goals::earliest_end(turn);
     let enrolments = Arc::clone(&turn.state.enrolments);
     let joined_before = |at: Timestamp| enrolments.experiments.participants.iter().filter(move |it| it.since < at);
     let is_needed = |participant: &Participant| {
@@ -344,16 +365,12 @@ fn forget_finished(turn: &mut Turn<'_>) {
         };
         let may_return =
             || participant.running_journey(library.current(), earliest).is_some_and(|journey| journey.allows_reentry());
-        // A roll-out ends the observation, but the orders before it can still be refunded.
-        let may_be_refunded = |order: &CountedOrder| {
-            let at = order.occurred_at;
-            earliest <= at
-                && library.version(order.version).is_some_and(|then| participant.continues(then, at, joined_before(at)))
-        };
         earliest <= participant.until
             || (participant.kind != ParticipantKind::Enrolment && may_return())
             || awaits_next_design()
-            || enrolments.analytics.orders.iter().any(may_be_refunded)
+            // A roll-out ends the observation, but the orders before it can still be refunded.
+            || !participant.continuous.is_empty()
+            || enrolments.analytics.orders.last().is_some_and(|order| earliest <= order.occurred_at)
     };
     if !enrolments.experiments.participants.iter().all(is_needed) {
         experiments_mut(turn).participants.retain(is_needed);

@@ -15,6 +15,7 @@ use baton_model::send::OutboundMessage;
 use baton_model::time::{from_millis, saturating_add};
 use jiff::{SignedDuration, Timestamp};
 
+use super::{conversions, measures};
 use crate::merge::seal;
 use crate::turn::Turn;
 use crate::{DedupEntry, Enrolments, HistoryInput, RetentionMark, RetentionMarks, TimerKey};
@@ -87,6 +88,8 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> ExpiredRows {
         let count_before = turn.state.ledger.sends().len();
         sends = expire_sends(turn, expired_until);
         affects_rules = turn.state.ledger.sends().len() < count_before;
+        conversions::expire(turn);
+        measures::absorb_before(turn, conversions::retained_since(turn));
     }
     if turn.state.ledger.sends().ended().len() > SendLedger::ENDED_MAX {
         let enrolments = Arc::clone(&turn.state.enrolments);
@@ -112,6 +115,9 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> ExpiredRows {
     let records = oldest(head.first_record, records.map_or(0, |mark| mark.record));
     head.first_input = InputNumber(history.end);
     head.first_record = records.end;
+    if marked || is_sweep || !history.is_empty() {
+        turn.keep_expiring_matches(InputNumber(history.end));
+    }
     let dedup_since = ago(turn.at, settings.dedup_retention);
     let new_dedup_entries = if history.is_empty() {
         Vec::new()

@@ -1,6 +1,7 @@
 //! Per-customer state for statistics. No decision depends on it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
@@ -8,22 +9,51 @@ use baton_model::text_id::{CorrelationKey, MeasureId, SegmentId};
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::{ConversionLog, EventStamp};
+
+/// A measure, and the key of one of its subjects.
+pub type MeasureKey = (MeasureId, Option<CorrelationKey>);
+
 /// The part of the enrolments section that only statistics read.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Default)]
 pub struct AnalyticsState {
     /// For each enrolment, the journey's `compare` segments that the customer was in at entry, oldest first. Enrolments
     /// without any are absent.
     pub cohorts: Vec<(EnrolmentId, Vec<SegmentId>)>,
-    /// For each `Measure` document and key, the running duration, or a marker that its first event has been counted.
-    pub stopwatches: BTreeMap<(MeasureId, Option<CorrelationKey>), Stopwatch>,
+    /// For each measure and key, what the events before its timeline have left: the running duration, or a marker that
+    /// the first event has been counted.
+    pub stopwatches: BTreeMap<MeasureKey, Stopwatch>,
+    /// For each measure and key, the events whose effect a late event can still change.
+    pub timelines: BTreeMap<MeasureKey, Arc<MeasureTimeline>>,
     /// The links that were clicked in each message, oldest first.
     pub clicks: Vec<(SendId, String)>,
-    /// The orders that a refund may take back, in the order in which they occurred.
+    /// The orders, refunds and conversions of the history.
+    pub conversions: Arc<ConversionLog>,
+    /// The orders that were counted in data format 10, in the order in which they occurred.
     pub orders: Vec<CountedOrder>,
 }
 
-/// An order that was added to statistics. Its refunds are counted under the same documents and for the same messages,
-/// whatever has changed since.
+/// The events of one measure and key.
+#[derive(Debug, Clone, PartialEq)]
+pub struct MeasureTimeline {
+    /// The edition of the measure under which they are counted.
+    pub edition: DefinitionsVersion,
+    /// The events, in the order in which they occurred.
+    pub events: Vec<MeasuredEvent>,
+}
+
+/// An event as a measure reads it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct MeasuredEvent {
+    /// The event.
+    pub event: EventStamp,
+    /// Whether it starts a duration.
+    pub is_start: bool,
+    /// Its group and its value, if it is an observation. The value of a duration follows from its start instead.
+    pub observed: Option<(String, f64)>,
+}
+
+/// What data format 10 stores about an order that was added to statistics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountedOrder {
     /// The hash of its message id.
@@ -56,10 +86,12 @@ impl AnalyticsState {
     pub const COHORTS_MAX: usize = 200;
     /// The most stopwatches. The oldest with a key is evicted first.
     pub const STOPWATCHES_MAX: usize = 500;
+    /// The most events in all timelines. The effect of the oldest becomes final first.
+    pub const MEASURED_EVENTS_MAX: usize = 2_000;
     /// The most clicks. A further click on an evicted link is counted again.
     pub const CLICKS_MAX: usize = 50;
-    /// The most orders. The oldest is evicted first, and its refunds are then counted under the newest documents.
-    pub const ORDERS_MAX: usize = 100;
+    /// The most orders that data format 10 stores.
+    const ORDERS_MAX: usize = 100;
 
     /// The compared segments that an enrolment began in.
     pub fn segments_of(&self, enrolment: EnrolmentId) -> &[SegmentId] {
@@ -71,21 +103,16 @@ impl AnalyticsState {
         self.clicks.iter().any(|(id, known)| *id == send && known == link)
     }
 
-    /// The documents under which an order was counted, if that is known.
-    pub(crate) fn version_of(&self, order: &StoredEvent) -> Option<DefinitionsVersion> {
-        self.entries_of(order).next().map(|known| known.version)
-    }
-
-    /// The messages that an order has credited, if that is known.
-    pub(crate) fn touches_of(&self, order: &StoredEvent) -> Option<Vec<SendId>> {
-        self.version_of(order)?;
-        Some(self.entries_of(order).flat_map(|known| &known.touches).copied().collect())
-    }
-
-    /// After a merge, an order has an entry for each id under which it was counted.
-    fn entries_of(&self, order: &StoredEvent) -> impl Iterator<Item = &CountedOrder> {
+    /// Returns how an order was counted in data format 10. After a merge, it has an entry for each id.
+    pub(crate) fn counted_order(&self, order: &StoredEvent) -> Option<CountedOrder> {
         let identity = (message_id_hash(order), order.occurred_at);
-        self.orders.iter().filter(move |known| (known.message_id_hash, known.occurred_at) == identity)
+        let entries = self.orders.iter().filter(|known| (known.message_id_hash, known.occurred_at) == identity);
+        entries.cloned().reduce(|first, more| CountedOrder { touches: [first.touches, more.touches].concat(), ..first })
+    }
+
+    /// Whether [`Self::orders`] is in use, and has not had to evict any.
+    pub(crate) fn lists_all_orders(&self) -> bool {
+        (1..Self::ORDERS_MAX).contains(&self.orders.len())
     }
 
     /// Remembers an order. Of two entries for the same order, the earlier one applies.
@@ -97,16 +124,10 @@ impl AnalyticsState {
         }
     }
 
-    /// Adds what a merged customer had, as far as there is room. Of two stopwatches for the same thing, this customer's
-    /// stays.
+    /// Adds the cohorts, clicks and counted orders of a merged customer, as far as there is room.
     pub(crate) fn absorb(&mut self, theirs: &Self) {
         self.cohorts.extend(theirs.cohorts.iter().take(Self::COHORTS_MAX.saturating_sub(self.cohorts.len())).cloned());
         self.clicks.extend(theirs.clicks.iter().take(Self::CLICKS_MAX.saturating_sub(self.clicks.len())).cloned());
-        for (key, stopwatch) in
-            theirs.stopwatches.iter().take(Self::STOPWATCHES_MAX.saturating_sub(self.stopwatches.len()))
-        {
-            self.stopwatches.entry(key.clone()).or_insert(*stopwatch);
-        }
         for order in &theirs.orders {
             self.add_order(order.clone());
         }

@@ -1,6 +1,7 @@
 //! A customer's state in journeys: live enrolments, counts of past entries (*runs*), schedules and experiments.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use baton_model::conversation::Conversation;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run};
@@ -85,9 +86,9 @@ pub struct OpenGoal {
     pub until: Timestamp,
     /// Its last context, if the goal reads it.
     pub context: Option<EncodedFields>,
-    /// When its entry event occurred, if that was before the window began.
+    /// The first instant that counts. Without it, the window has the length of the goal's `within`.
     pub since: Option<Timestamp>,
-    /// Whether the goal was reached, and stays open only for further orders and refunds.
+    /// Whether the goal was reached, and stays open only for further orders and earlier conversions.
     pub is_reached: bool,
 }
 
@@ -98,9 +99,8 @@ impl Enrolments {
     /// The most exposures that are kept; further ones are computed each time, which gives the same variant for as long
     /// as the experiment's shares do not change.
     pub const EXPOSURES_MAX: usize = 1_000;
-    /// The most goals of ended enrolments that are watched. Those that only wait for the refund of an order that never
-    /// came are evicted first, and then the one that ends soonest.
-    pub const OPEN_GOALS_MAX: usize = 100;
+    /// The most goals of ended enrolments that are watched. The one that ends soonest is evicted first.
+    pub const OPEN_GOALS_MAX: usize = 1_000;
     /// The most keys of `throttle` steps. The key whose passes all expire soonest is evicted first.
     pub const THROTTLES_MAX: usize = 500;
 

@@ -14,6 +14,7 @@ use baton_stats::{AssignmentWeighting, StatsScope, VariantRef};
 use jiff::Timestamp;
 
 use super::participant::Participant;
+use crate::{Observation, Standing};
 
 /// The most bytes of the contexts that are stored for goals. It applies once to all trials, and separately to all ended
 /// enrolments.
@@ -63,21 +64,43 @@ impl ExperimentState {
     }
 
     /// Returns the trials mutably, in the same order as `trials`.
-    pub(crate) fn trials_mut(&mut self) -> impl Iterator<Item = &mut UnitTrial> {
+    pub fn trials_mut(&mut self) -> impl Iterator<Item = &mut UnitTrial> {
         let absorbed = self.absorbed.iter_mut().map(|(_, side)| side);
         let sides =
             self.holdouts.values_mut().chain(self.policies.values_mut()).chain(absorbed).map(|side| &mut side.trial);
         sides.chain(self.assignments.iter_mut().filter_map(|assignment| assignment.trial.as_mut()))
     }
 
+    /// Passes each series of observations to `update`, with the standing before it, and stores the one that it returns.
+    pub(crate) fn update_series(&mut self, mut update: impl FnMut(Standing, &mut Vec<Observation>) -> Standing) {
+        for trial in self.trials_mut() {
+            Standing { converted: trial.converted, total: trial.value } =
+                update(trial.start(), &mut trial.observations);
+        }
+        for Participant { converted, value, total, first_window, continuous, .. } in &mut self.participants {
+            let start = Standing { converted: *converted, total: *value };
+            Standing { converted: *converted, total: *value } = update(start, first_window);
+            *total = total.map(|total| update(Standing { converted: true, total }, continuous).total);
+        }
+    }
+
+    /// Whether a further experiment might exceed a limit.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.participants.len() >= Self::PARTICIPANTS_MAX || self.contexts_weight() > CONTEXTS_WEIGHT_MAX / 2
+    }
+
     pub(crate) fn has_room_for(&self, context: &EncodedFields) -> bool {
+        self.contexts_weight() + context.weight() <= CONTEXTS_WEIGHT_MAX
+    }
+
+    fn contexts_weight(&self) -> usize {
         let weight = |(_, trial): (_, &UnitTrial)| match &trial.watch {
             ConversionWatch::Goal { context: Some(context), .. } => context.weight(),
             _ => 0,
         };
         let entries = self.participants.iter().flat_map(|participant| &participant.entries);
         let of_entries: usize = entries.flat_map(|(_, context)| context).map(EncodedFields::weight).sum();
-        self.trials().map(weight).sum::<usize>() + of_entries + context.weight() <= CONTEXTS_WEIGHT_MAX
+        self.trials().map(weight).sum::<usize>() + of_entries
     }
 }
 
@@ -158,10 +181,12 @@ pub struct UnitTrial {
     pub version: DefinitionsVersion,
     /// The journey's `compare` segments that the customer was in at entry.
     pub segments: Vec<SegmentId>,
-    /// The unit has reached the goal.
+    /// The unit had reached the goal before the `observations`.
     pub converted: bool,
-    /// The total value of its conversions.
+    /// Its value before them.
     pub value: f64,
+    /// Its conversions that can still change, oldest first.
+    pub observations: Vec<Observation>,
     /// What can still convert it.
     pub watch: ConversionWatch,
     /// Where it is counted, if the version of its journey does not determine its weights.
@@ -171,7 +196,20 @@ pub struct UnitTrial {
 impl UnitTrial {
     /// A trial that has just begun.
     pub fn new(version: DefinitionsVersion, watch: ConversionWatch) -> Self {
-        Self { version, segments: Vec::new(), converted: false, value: 0.0, watch, stratum: None }
+        Self {
+            version,
+            segments: Vec::new(),
+            converted: false,
+            value: 0.0,
+            observations: Vec::new(),
+            watch,
+            stratum: None,
+        }
+    }
+
+    /// Returns the standing before the observations.
+    pub(crate) fn start(&self) -> Standing {
+        Standing { converted: self.converted, total: self.value }
     }
 }
 

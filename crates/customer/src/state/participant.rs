@@ -17,6 +17,8 @@ use baton_stats::{
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
+use crate::{Observation, Standing};
+
 /// A customer in one design. A [`UnitTrial`](crate::UnitTrial) counts a customer once per experiment. This counts them
 /// again after each change of design, and follows them through further entries.
 #[derive(Debug, Clone, PartialEq)]
@@ -41,12 +43,16 @@ pub struct Participant {
     pub enrolment: Option<EnrolmentId>,
     /// The keys and contexts of their latest entries, as far as the goal reads them.
     pub entries: Vec<(Option<CorrelationKey>, Option<EncodedFields>)>,
-    /// They have converted in the first window.
+    /// They had converted before the observations of `first_window`.
     pub converted: bool,
-    /// Their value in the first window.
+    /// Their value before those observations.
     pub value: f64,
-    /// Their value since they joined, if they are observed continuously.
+    /// Their value before the observations of `continuous`, if they are observed continuously.
     pub total: Option<f64>,
+    /// Their conversions in the first window that can still change, oldest first.
+    pub first_window: Vec<Observation>,
+    /// The same for the continuous observation.
+    pub continuous: Vec<Observation>,
 }
 
 /// The document that has a participant's experiment.
@@ -85,6 +91,24 @@ pub enum ParticipantKind {
 impl Participant {
     /// The most entries that are remembered. The oldest is evicted first.
     pub(crate) const ENTRIES_MAX: usize = 8;
+
+    /// Returns what they have reached in the first window.
+    pub fn standing(&self) -> Standing {
+        Standing { converted: self.converted, total: self.value }.after(&self.first_window)
+    }
+
+    /// Returns their value since they joined, if they are observed continuously.
+    pub fn continuous_total(&self) -> Option<f64> {
+        Some(Standing { converted: true, total: self.total? }.after(&self.continuous).total)
+    }
+
+    /// Returns each horizon under which they are observed, with the standing before its observations.
+    pub(crate) fn series_mut(&mut self) -> impl Iterator<Item = (ObservationHorizon, Standing, &mut Vec<Observation>)> {
+        let first = Standing { converted: self.converted, total: self.value };
+        let continuous = self.total.map(|total| Standing { converted: true, total });
+        let continuous = continuous.map(|start| (ObservationHorizon::Continuous, start, &mut self.continuous));
+        [(ObservationHorizon::FirstWindow, first, &mut self.first_window)].into_iter().chain(continuous)
+    }
 
     /// The journey in `definitions`, if it tests this design, and could be entered less than a window before `at`.
     pub(crate) fn running_journey<'d>(&self, definitions: &'d Definitions, at: Timestamp) -> Option<&'d Arc<Journey>> {

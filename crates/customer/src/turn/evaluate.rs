@@ -4,6 +4,7 @@
 //! customer's profile.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
 use baton_journey::binding::ValueBinding;
@@ -12,7 +13,7 @@ use baton_journey::journey::Journey;
 use baton_model::decision::CheckRecord;
 use baton_model::explain::RuleExplanation;
 use baton_model::format::DataFormat;
-use baton_model::history::{EventHistory, HistorySource as _, StoredEvent};
+use baton_model::history::{EventHistory, HistorySource as _, InputNumber, StoredEvent};
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
 use baton_model::text_id::{CustomerId, JourneyId, MeasureId, PolicyId, SegmentId};

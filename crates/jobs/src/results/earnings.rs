@@ -43,7 +43,7 @@ pub fn incremental_effect(holdout: &pb::Experiment, entries: u64) -> pb::Journey
     let arm = holdout.arms.get(1).cloned().unwrap_or_default();
     let verdict = arm.verdict.clone().unwrap_or_default();
     let has_earlier = holdout.basis.as_ref().is_none_or(|basis| basis.has_earlier_results);
-    if matches!(verdict.finding.as_str(), "" | "too_early") && has_earlier && arm.lift.or(arm.value_lift).is_some() {
+    if super::verdicts::is_pending(&verdict) && has_earlier && arm.lift.or(arm.value_lift).is_some() {
         return pb::JourneyInsight { finding: "earlier_results".to_owned(), ..of_first_windows(&arm, entries) };
     }
     let amounts = of_verdict(&verdict);
@@ -73,7 +73,7 @@ pub fn with_earlier_results(
     let all = of_verdict(verdict);
     pb::JourneyInsight {
         // A customer who takes part again has no second first window.
-        caused_goals: of_first_windows(arm, entries).caused_goals.or(present.caused_goals),
+        caused_goals: estimate(verdict.lift, verdict.margin, first_windows(arm, entries)).or(present.caused_goals),
         caused_value: all.caused_value,
         net_value: all.net_value,
         measured_cost: all.measured_cost,
@@ -86,12 +86,17 @@ pub fn with_earlier_results(
 
 /// The amounts that follow from each customer's first window, whatever the version.
 fn of_first_windows(arm: &pb::ExperimentArm, entries: u64) -> pb::JourneyInsight {
-    let units = arm.units.saturating_sub(arm.open_units).min(entries) as f64;
+    let units = first_windows(arm, entries);
     pb::JourneyInsight {
         caused_goals: estimate(arm.lift, arm.margin, units),
         caused_value: estimate(arm.value_lift, arm.value_margin, units),
         ..Default::default()
     }
+}
+
+/// The number of first windows that have ended, in a period with so many entries.
+fn first_windows(arm: &pb::ExperimentArm, entries: u64) -> f64 {
+    arm.units.saturating_sub(arm.open_units).min(entries) as f64
 }
 
 /// The amounts that follow from a verdict.

@@ -295,10 +295,11 @@ pub fn judge(experiment: &mut pb::Experiment) {
     let looks = if experiment.segment.is_empty() { 1 } else { experiment.segment_count.max(1) as usize };
     verdicts::judge(experiment, looks);
     compare_first_windows(experiment, looks);
+    verdicts::copy_to_arms(experiment);
 }
 
-/// Fills the lifts and the `finding` that each arm has beside its verdict. They ignore costs, so no decision may depend
-/// on them.
+/// Compares the first windows of all versions. That gives the provisional lift, and the results from before the
+/// verdict began.
 fn compare_first_windows(experiment: &mut pb::Experiment, looks: usize) {
     let pb::Experiment { arms, periods, obstacle, outcome, .. } = experiment;
     if !obstacle.is_empty() {

@@ -120,6 +120,23 @@ pub(super) fn judge(experiment: &mut pb::Experiment, looks: usize) {
     }
 }
 
+/// Gives each arm the finding and the lifts of its verdict, unless it has only earlier results.
+pub(super) fn copy_to_arms(experiment: &mut pb::Experiment) {
+    let has_earlier = experiment.basis.as_ref().is_none_or(|basis| basis.has_earlier_results);
+    for arm in experiment.arms.iter_mut().skip(1) {
+        let Some(verdict) = arm.verdict.as_ref().filter(|it| !(has_earlier && is_pending(it))) else { continue };
+        arm.finding.clone_from(&verdict.finding);
+        (arm.lift, arm.margin) = (verdict.lift, verdict.margin);
+        (arm.value_lift, arm.value_margin) = (verdict.value_lift, verdict.value_margin);
+        arm.provisional_lift.take_if(|_| verdict.lift.is_some());
+    }
+}
+
+/// Whether a verdict has too little evidence so far.
+pub(super) fn is_pending(verdict: &pb::Verdict) -> bool {
+    matches!(verdict.finding.as_str(), "" | "too_early")
+}
+
 /// Whether a verdict sets costs against values, so that lost events would favour the cheaper arm.
 pub fn weighs_costs(experiment: &pb::Experiment) -> bool {
     experiment.basis.as_ref().is_some_and(|basis| basis.conversions > 0)
@@ -140,6 +157,7 @@ pub fn check_tracking(
         for verdict in experiment.arms.iter_mut().flat_map(|arm| &mut arm.verdict).filter(|verdict| verdict.units > 0) {
             *verdict = pb::Verdict { finding: "missing_orders".to_owned(), units: verdict.units, ..Default::default() };
         }
+        copy_to_arms(experiment);
     }
 }
 

@@ -33,10 +33,10 @@ pub struct ChannelDocument {
     /// share one currency.
     #[serde(default)]
     pub cost: Option<Money>,
-    /// What `cost` is the price of. Defaults to `message`.
+    /// What `cost` is the price of. Defaults to `part`.
     #[serde(default)]
     pub cost_per: Option<CostPer>,
-    /// If `true`, an open or a click by a scanner or a privacy proxy only counts as a delivery.
+    /// It has no effect, but stored documents can have it.
     #[serde(default)]
     #[schemars(skip)]
     pub ignore_machines: Option<bool>,

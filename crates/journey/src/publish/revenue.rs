@@ -12,7 +12,7 @@ use crate::document::revenue::RevenueDocument;
 use crate::document::{Document, DocumentBody};
 use crate::error::{DocumentErrors, DocumentReporter};
 use crate::measure::EventFilter;
-use crate::revenue::{LATENESS_DEFAULT, Refund, Revenue};
+use crate::revenue::{GRACE_MAX, Refund, Revenue};
 use crate::text::node::{YamlNode, YamlValue};
 use crate::text::path::DocumentPath;
 
@@ -37,7 +37,7 @@ pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut D
     if !(margin > 0.0 && margin <= 1.0) {
         reporter.add(&root.field("margin"), "expected a number above 0 and up to 1, such as 0.4 for 40%");
     }
-    let grace = waiting_period(body.grace, LATENESS_DEFAULT, "grace", reporter).unwrap_or(GRACE_DEFAULT);
+    let grace = waiting_period(body.grace, GRACE_MAX, "grace", reporter).unwrap_or(GRACE_DEFAULT);
     let within = body.refund.as_ref().and_then(|refund| refund.within);
     let return_period =
         waiting_period(within, RETURN_PERIOD_MAX, "refund.within", reporter).unwrap_or(RETURN_PERIOD_DEFAULT);

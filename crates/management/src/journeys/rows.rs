@@ -11,6 +11,9 @@ use baton_stats::{MailboxProvider, UnvaluedReason};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
+/// A smaller value is what rounding has left of amounts that were taken back.
+const VALUE_MIN: f64 = 1e-7;
+
 pub(super) fn to_pb(
     group: StatsRowKey,
     sums: BTreeMap<CounterKind, StatsCell>,
@@ -30,7 +33,13 @@ pub(super) fn to_pb(
         start_time: calendar.start(group.period).map(instant::to_pb),
         ..Default::default()
     };
-    for (measure, sum) in sums.into_iter().filter(|(_, sum)| sum.count > 0 || (sum.count == 0 && sum.value != 0.0)) {
+    // After a merge, a conversion can be counted on one node and taken back on another. So a part may be negative, and
+    // wraps until `without_negative_counts` gets the sum.
+    let is_shown = |(measure, sum): &(CounterKind, StatsCell)| {
+        let is_signed = matches!(measure, CounterKind::Goal | CounterKind::Unvalued(_) | CounterKind::Credited(_));
+        if sum.count == 0 { sum.value.abs() > VALUE_MIN } else { sum.count > 0 || is_signed }
+    };
+    for (measure, sum) in sums.into_iter().filter(is_shown) {
         let all = count(String::new(), &sum);
         let named = |name| pb::Count { name, ..all.clone() };
         let credit = || Some(pb::Credit { goals: AttributionModel::conversions(sum.count), value: sum.value });
@@ -43,7 +52,7 @@ pub(super) fn to_pb(
             CounterKind::Left { by, to } => row.left.push(pb::Count { to: string_or_empty(to), ..named(by) }),
             CounterKind::Exited(reason) => row.exited.push(named(reason)),
             CounterKind::Goal => {
-                row.goals = all.count;
+                row.goals = sum.count.cast_unsigned();
                 row.goal_value = sum.value;
             }
             CounterKind::Message(MessageStatus::Decided) => row.decided = all.count,
@@ -59,8 +68,10 @@ pub(super) fn to_pb(
             CounterKind::Message(MessageStatus::Complained) => row.complained = all.count,
             CounterKind::Message(MessageStatus::Undelivered) => row.undelivered = all.count,
             CounterKind::Message(MessageStatus::Unsubscribed) => row.unsubscribed = all.count,
-            CounterKind::Unvalued(UnvaluedReason::MissingValue) => row.missing_values = all.count,
-            CounterKind::Unvalued(UnvaluedReason::UnknownCurrency) => row.unknown_currencies = all.count,
+            CounterKind::Unvalued(UnvaluedReason::MissingValue) => row.missing_values = sum.count.cast_unsigned(),
+            CounterKind::Unvalued(UnvaluedReason::UnknownCurrency) => {
+                row.unknown_currencies = sum.count.cast_unsigned();
+            }
             CounterKind::Opened(OpenedBy::Person) => row.opened_by_people = all.count,
             CounterKind::Opened(OpenedBy::Machine) => row.opened_by_machines = all.count,
             CounterKind::ClickedByMachine => row.clicked_by_machines = all.count,
@@ -163,6 +174,13 @@ pub(super) fn sum(rows: impl Iterator<Item = pb::Figures>) -> Vec<pb::Figures> {
     sums.into_values().collect()
 }
 
+/// Completes the sum of all nodes, in which a count is negative only if a part is missing.
+pub(super) fn without_negative_counts(row: &mut pb::Figures) {
+    for count in [&mut row.goals, &mut row.missing_values, &mut row.unknown_currencies] {
+        *count = count.cast_signed().max(0).cast_unsigned();
+    }
+}
+
 /// Adds the counts of `more`, whatever its dimensions are.
 pub(crate) fn add(row: &mut pb::Figures, more: pb::Figures) {
     macro_rules! add {
@@ -177,11 +195,14 @@ pub(crate) fn add(row: &mut pb::Figures, more: pb::Figures) {
         opened_by_people opened_by_machines clicked_by_machines;
         refused left exited held not_sent still_not_sent held_now links held_by
     );
+    row.goals = row.goals.wrapping_add(more.goals);
+    row.missing_values = row.missing_values.wrapping_add(more.missing_values);
+    row.unknown_currencies = row.unknown_currencies.wrapping_add(more.unknown_currencies);
     add_credit(&mut row.first_touch, more.first_touch);
     add_credit(&mut row.last_touch, more.last_touch);
     add_credit(&mut row.equal_shares, more.equal_shares);
     add_buckets(&mut row.time_spent, more.time_spent);
-    [row.sending_cost, row.step_cost] = [row.sending_cost, row.step_cost].map(rounded);
+    [row.sending_cost, row.step_cost, row.goal_value] = [row.sending_cost, row.step_cost, row.goal_value].map(rounded);
     add_customers(&mut row.customer_ids, more.customer_ids);
     add_customers(&mut row.recipient_ids, more.recipient_ids);
 }
@@ -210,14 +231,14 @@ pub(crate) fn add_buckets(buckets: &mut Vec<pb::Bucket>, more: impl IntoIterator
     buckets.dedup_by(|more, known| {
         let is_same = more.up_to == known.up_to;
         if is_same {
-            known.count += more.count;
+            known.count = known.count.wrapping_add(more.count);
             known.sum += more.sum;
         }
         is_same
     });
-    let mut cumulative = 0;
+    let mut cumulative = 0_u64;
     for bucket in buckets {
-        cumulative += bucket.count;
+        cumulative = cumulative.wrapping_add(bucket.count);
         bucket.cumulative_count = cumulative;
     }
 }

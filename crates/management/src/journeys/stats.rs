@@ -272,6 +272,7 @@ fn sum(parts: Vec<pb::StatsResponse>) -> pb::StatsResponse {
         part.experiments.into_iter().for_each(|more| experiments::add(&mut sum.experiments, more));
     }
     sum.rows = rows::sum(sum.rows.into_iter());
+    sum.rows.iter_mut().for_each(rows::without_negative_counts);
     sum.experiments.iter_mut().for_each(experiments::judge);
     sum
 }

@@ -11,6 +11,7 @@
 //! * Version 5 adds experiment participants, trials absorbed in merges, and the remaining fields of open goals.
 //! * Version 6 adds the conversation.
 //! * Version 7 adds counted orders, and participants in the trials of policies.
+//! * Version 8 adds [conversions, timelines and expired matches](super::contributions).
 
 use baton_customer::{
     AnalyticsState, Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, OpenGoal, ParticipantOwner,
@@ -23,6 +24,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
+use super::contributions;
 use super::experiments::ExperimentsV3;
 use super::layout::{
     ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_enum,
@@ -32,16 +34,18 @@ use super::layout::{
 /// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 4;
 /// The newest layout version.
-pub(crate) const VERSION: u8 = 7;
+pub(crate) const VERSION: u8 = 8;
 
 /// Encodes the section in the oldest layout that fits, other than version 3.
 pub(crate) fn write(enrolments: &Enrolments) -> Bytes {
-    if needs_version_7(enrolments) {
+    if contributions::are_present(enrolments) {
         return encode_row_with(VERSION, |out| {
-            put_version_5(enrolments, out);
-            enrolments.conversation.as_deref().cloned().put(out);
-            enrolments.analytics.orders.put(out);
+            put_version_7(enrolments, out);
+            contributions::put(enrolments, out);
         });
+    }
+    if needs_version_7(enrolments) {
+        return encode_row_with(7, |out| put_version_7(enrolments, out));
     }
     if let Some(conversation) = enrolments.conversation.as_deref() {
         return encode_row_with(6, |out| {
@@ -78,13 +82,26 @@ pub(crate) fn read(row: &[u8]) -> Result<Enrolments, MalformedDataError> {
             let enrolments = take_version_5(input)?;
             Ok(Enrolments { conversation: Some(Box::new(Layout::take(input)?)), ..enrolments })
         }),
+        Some(7) => decode_row_with(7, row, take_version_7),
         _ => decode_row_with(VERSION, row, |input| {
-            let mut enrolments = take_version_5(input)?;
-            enrolments.conversation = <Option<_> as Layout>::take(input)?.map(Box::new);
-            enrolments.analytics.orders = Layout::take(input)?;
+            let mut enrolments = take_version_7(input)?;
+            contributions::take(&mut enrolments, input)?;
             Ok(enrolments)
         }),
     }
+}
+
+fn put_version_7(enrolments: &Enrolments, out: &mut Vec<u8>) {
+    put_version_5(enrolments, out);
+    enrolments.conversation.as_deref().cloned().put(out);
+    enrolments.analytics.orders.put(out);
+}
+
+fn take_version_7(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDataError> {
+    let mut enrolments = take_version_5(input)?;
+    enrolments.conversation = <Option<_> as Layout>::take(input)?.map(Box::new);
+    enrolments.analytics.orders = Layout::take(input)?;
+    Ok(enrolments)
 }
 
 fn needs_version_7(Enrolments { experiments, analytics, .. }: &Enrolments) -> bool {
@@ -187,7 +204,7 @@ impl super::tests::generator::Generate for Enrolments {
             has_stale_rules: Generate::generate(choices),
             experiments: Generate::generate(choices),
             analytics: Generate::generate(choices),
-            conversation: None,
+            ..Self::default()
         }
     }
 }

@@ -32,14 +32,14 @@ layout_struct!(Participant {
     converted,
     value,
     total
-});
+} without { first_window, continuous });
 layout_enum!(ParticipantKind { 1 => Side, 2 => Customer, 3 => Enrolment });
 layout_struct!(HoldoutSide { held_out, trial });
 layout_struct!(EnrolmentVariant { enrolment, journey, variant, at, trial });
-layout_struct!(UnitTrial { version, segments, converted, value, watch, stratum });
+layout_struct!(UnitTrial { version, segments, converted, value, watch, stratum } without { observations });
 layout_struct!(TrialStratum { version, weighting, until });
 layout_enum!(ConversionWatch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
-layout_struct!(AnalyticsState { cohorts, stopwatches, clicks } without { orders });
+layout_struct!(AnalyticsState { cohorts, stopwatches, clicks } without { timelines, conversions, orders });
 layout_struct!(CountedOrder { message_id_hash, occurred_at, version, touches });
 layout_struct!(Stopwatch { started_at, is_completed });
 

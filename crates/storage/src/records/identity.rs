@@ -12,7 +12,7 @@ use baton_ports::record_store::Records;
 use super::enrolments::{needs_version_5, put_version_5, take_version_5};
 use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, layout_enum, layout_struct};
 use super::state::{EncodedState, read_section};
-use super::{ReadRowError, key, ledger, profile};
+use super::{ReadRowError, contributions, key, ledger, profile};
 
 /// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 11;
@@ -25,8 +25,11 @@ const WITH_VERSION_5: u8 = 0;
 /// unambiguous.
 const WITH_CONVERSATION: u8 = 1;
 
-/// A marker before counted orders, which come first in a handover. No encoded profile has length 2 either.
+/// A marker before counted orders, which precede the conversation. No encoded profile has length 2 either.
 const WITH_ORDERS: u8 = 2;
+
+/// A marker that comes first if the handover ends with [`contributions`]. No encoded profile has length 3 either.
+const WITH_CONTRIBUTIONS: u8 = 3;
 
 /// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
@@ -49,6 +52,8 @@ layout_enum!(MergeStep {
 /// their content.
 impl Layout for MergeHandover {
     fn put(&self, out: &mut Vec<u8>) {
+        let has_contributions = contributions::are_present(&self.enrolments);
+        out.extend(has_contributions.then_some(WITH_CONTRIBUTIONS));
         let orders = &self.enrolments.analytics.orders;
         if !orders.is_empty() {
             out.push(WITH_ORDERS);
@@ -74,9 +79,16 @@ impl Layout for MergeHandover {
             self.enrolments.put(out);
         }
         self.aliases.put(out);
+        if has_contributions {
+            contributions::put(&self.enrolments, out);
+        }
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        let has_contributions = input.rest().first() == Some(&WITH_CONTRIBUTIONS);
+        if has_contributions {
+            u8::take(input)?;
+        }
         let mut orders = Vec::new();
         if input.rest().first() == Some(&WITH_ORDERS) {
             u8::take(input)?;
@@ -98,7 +110,11 @@ impl Layout for MergeHandover {
         let enrolments = if is_version_5 { take_version_5(input) } else { Layout::take(input) }?;
         let mut enrolments = baton_customer::Enrolments { conversation, ..enrolments };
         enrolments.analytics.orders = orders;
-        Ok(Self { version, profile, segments, enrolments, ledger, aliases: Layout::take(input)? })
+        let aliases = Layout::take(input)?;
+        if has_contributions {
+            contributions::take(&mut enrolments, input)?;
+        }
+        Ok(Self { version, profile, segments, enrolments, ledger, aliases })
     }
 }
 

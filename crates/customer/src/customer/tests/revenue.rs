@@ -1,7 +1,8 @@
 //! Tests what repeated orders, refunds and merges add to the value of a journey.
 
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_stats::{CounterDelta, CounterKind, ObservationHorizon, ParticipantStat};
+use baton_stats::{AttributionModel, CounterDelta, CounterKind, ObservationHorizon, ParticipantStat};
 
 use super::*;
 use crate::{MergeBatch, MergeCause, MergeStep};
@@ -24,14 +25,14 @@ fn waiting(revenue_fields: &str) -> String {
 }
 
 /// A customer, with everything that their decisions have counted.
-struct Buyer {
-    fixture: Fixture,
+pub(super) struct Buyer {
+    pub fixture: Fixture,
     events: Vec<(Arc<StoredEvent>, Fields)>,
-    counted: Vec<CounterDelta>,
+    pub counted: Vec<CounterDelta>,
 }
 
 impl Buyer {
-    fn new(id: &str, documents: &str) -> Self {
+    pub fn new(id: &str, documents: &str) -> Self {
         let fixture = Fixture { customer: Customer::new(id.parse().unwrap()), ..Fixture::new() };
         let mut buyer = Self { fixture, events: Vec::new(), counted: Vec::new() };
         buyer.publish(documents);
@@ -43,7 +44,8 @@ impl Buyer {
         library.insert(Arc::new(publish(documents, library.current().version.0 + 1)));
     }
 
-    fn apply(&mut self, command: CustomerCommand) {
+    /// Applies a command. The provider accepts each message at once.
+    pub fn apply(&mut self, command: CustomerCommand) {
         let decision = self.fixture.apply(command);
         self.counted.extend(decision.counted);
         for row in decision.history {
@@ -51,10 +53,15 @@ impl Buyer {
                 self.events.push((event, traits));
             }
         }
+        for change in decision.outbox {
+            if let OutboxChange::Release(send) = change {
+                self.apply(settle_as_accepted(send));
+            }
+        }
     }
 
     /// Sends events without timestamps, a minute apart. Each is written as `NAME [ORDER TOTAL [CURRENCY]]`.
-    fn track(&mut self, events: &str) {
+    pub fn track(&mut self, events: &str) {
         for words in events.split(", ").filter(|words| !words.is_empty()) {
             let mut words = words.split(' ');
             let id = format!("{}-{}", self.fixture.customer.id(), self.events.len());
@@ -66,7 +73,7 @@ impl Buyer {
         }
     }
 
-    fn absorb(&mut self, mut other: Self) {
+    pub fn absorb(&mut self, mut other: Self) {
         let merge = |step| CustomerCommand::Merge(Box::new(step));
         let secondary = other.fixture.customer.id().clone();
         self.fixture.now += SignedDuration::from_hours(1);
@@ -122,21 +129,67 @@ fn an_order_in_two_windows_of_a_journey_counts_once() {
 }
 
 #[test]
-fn a_refund_counts_for_thirty_days_or_the_return_period() {
-    for (within, days, expected) in [("14d", 30, 70), ("14d", 45, 100), ("100d", 100, 70), ("100d", 110, 100)] {
-        let refund = KEYED.replace('}', &format!(", within: {within}}}"));
-        let mut buyer = Buyer::new("ana", &documents(&refund, REVENUE_GOAL, "{id: done, exit: done}"));
+fn a_refund_counts_for_as_long_as_its_order_is_kept() {
+    for (days, expected, kept) in [(45, 70, 1), (399, 70, 1), (401, 100, 0)] {
+        let mut buyer = Buyer::new("ana", &documents(KEYED, REVENUE_GOAL, "{id: done, exit: done}"));
         buyer.track("Looked, Bought a 100");
         buyer.fixture.now += SignedDuration::from_hours(24 * days);
         buyer.track("Browsed, Refunded a 30");
-        assert_eq!(buyer.goal_value(), expected, "after {days} days of {within}");
+        let log = &buyer.fixture.customer.sections().enrolments.analytics.conversions;
+        assert_eq!((buyer.goal_value(), log.conversions.len()), (expected, kept), "after {days} days");
     }
 }
 
 #[test]
-fn a_daily_journey_keeps_the_window_of_an_order_for_its_return_period() {
-    let refund = KEYED.replace('}', ", within: 180d}");
-    let mut buyer = Buyer::new("ana", &documents(&refund, REVENUE_GOAL, "{id: done, exit: done}"));
+fn an_order_does_not_read_the_history() {
+    let mut buyer = Buyer::new("ana", &waiting(KEYED));
+    buyer.track("Looked, Bought a 100, Seen, Seen, Seen, Seen, Seen");
+    buyer.fixture.customer = {
+        let customer = &buyer.fixture.customer;
+        let sections = crate::StoredSections {
+            head: *customer.sections().head,
+            enrolments: customer.sections().enrolments.clone(),
+            ..Default::default()
+        };
+        let events = customer.event_entries(0..u64::MAX).collect();
+        Customer::restore(customer.id().clone(), crate::StoredCustomer { sections, events, ..Default::default() })
+    };
+    buyer.track("Bought b 10, Bought a 100, Refunded a 30");
+    assert_eq!(buyer.goal_value(), 80);
+}
+
+#[test]
+fn an_upgrade_at_any_point_leaves_the_same_figures() {
+    let events =
+        ["Looked", "Bought a 100", "Refunded a 30", "Bought a 100", "Bought b 10", "Refunded a 90", "Refunded b 1"];
+    let documents = format!(
+        "{{kind: Channel, id: app, type: webhook}}\n---\n{{kind: Template, id: note, text: Hi}}\n---\n{}",
+        documents(KEYED, REVENUE_GOAL, "{id: tell, message: {channel: app, template: note}}")
+            .replace("goal:", "holdout: {share: 0.001}, goal:")
+    );
+    for upgrade in 0..=events.len() {
+        let mut buyer = Buyer::new("ana", &documents);
+        for (index, (event, expected)) in events.into_iter().zip([0, 100, 70, 70, 80, 10, 9]).enumerate() {
+            buyer.fixture.settings.format = if index < upgrade { DataFormat(10) } else { DataFormat(11) };
+            buyer.track(event);
+            let sums = [
+                buyer.goal_value(),
+                buyer.sum(|it| *it == CounterKind::Credited(AttributionModel::LastTouch)),
+                buyer.sum(|it| matches!(it, CounterKind::Converted { .. })),
+                buyer.sum(|it| {
+                    matches!(it, CounterKind::Participants(ObservationHorizon::FirstWindow, ParticipantStat::Totals(_)))
+                }),
+            ];
+            assert_eq!(sums, [expected; 4], "event {index}, with the upgrade before event {upgrade}");
+            let log = &buyer.fixture.customer.sections().enrolments.analytics.conversions;
+            assert!(index >= upgrade || **log == crate::ConversionLog::default());
+        }
+    }
+}
+
+#[test]
+fn a_refund_counts_after_many_further_entries() {
+    let mut buyer = Buyer::new("ana", &documents(KEYED, REVENUE_GOAL, "{id: done, exit: done}"));
     buyer.track("Looked, Bought a 100");
     for _ in 0..120 {
         buyer.fixture.now += SignedDuration::from_hours(24);
@@ -216,7 +269,7 @@ fn a_journey_that_keeps_changing_leaves_few_participants() {
     for hours in 1..=10 {
         let step = format!("{{id: wait, delay: {{for: {hours}h}}}}");
         buyer.publish(&documents(KEYED, REVENUE_GOAL, &step).replace("goal:", "holdout: {share: 0.5}, goal:"));
-        buyer.fixture.now += SignedDuration::from_hours(24 * 40);
+        buyer.fixture.now += SignedDuration::from_hours(24 * 410);
         buyer.track("Looked");
     }
     assert_eq!(buyer.fixture.customer.sections().enrolments.experiments.participants.len(), 2);
@@ -233,18 +286,90 @@ fn a_merge_counts_each_order_once() {
         (REVENUE_GOAL, "Seen, Seen, Looked", "Looked, Bought b 10", "Refunded b 5", 5),
         (REVENUE_GOAL, "Looked", "Seen, Bought b 10", "", 10),
         (REVENUE_GOAL, "Seen, Bought a 100", "Looked, Bought a 100", "", 100),
+        (REVENUE_GOAL, "Looked, Bought a 100", "Looked, Bought a 100", "Refunded a 30", 70),
         (own_value, "Looked", "Looked, Bought b 10", "", 10),
         (own_value, "Looked", "Seen, Bought b 10", "", 10),
     ] {
-        for step in ["{id: wait, delay: {for: 30d}}", "{id: done, exit: done}"] {
+        let steps = ["{id: wait, delay: {for: 30d}}", "{id: done, exit: done}"];
+        for (step, format) in steps.into_iter().flat_map(|step| [(step, 10), (step, 11)]) {
             let documents = documents(KEYED, goal, step);
             let mut buyer = Buyer::new("ana", &documents);
             let mut other = Buyer::new("ana-at-work", &documents);
+            [buyer.fixture.settings.format, other.fixture.settings.format] = [DataFormat(format); 2];
             buyer.track(primary);
             other.track(secondary);
             buyer.absorb(other);
             buyer.track(afterwards);
-            assert_eq!(buyer.goal_value(), expected, "{goal}, {step}: {primary} | {secondary} | {afterwards}");
+            assert_eq!(
+                buyer.goal_value(),
+                expected,
+                "{format}, {goal}, {step}: {primary} | {secondary} | {afterwards}"
+            );
         }
     }
+}
+
+#[test]
+fn an_order_does_not_convert_the_enrolment_that_its_copy_has_started() {
+    let documents = waiting(KEYED).replace("event: Looked", "event: Bought");
+    let [mut buyer, mut other] = ["ana", "ana-at-work"].map(|id| Buyer::new(id, &documents));
+    buyer.track("Bought a 100");
+    other.track("Bought a 100");
+    buyer.absorb(other);
+    assert_eq!(buyer.goal_value(), 0);
+}
+
+#[test]
+fn an_order_counts_even_if_it_arrives_before_its_entry_event() {
+    let mut buyer = Buyer::new("ana", &waiting(KEYED));
+    let timestamp = Some(buyer.fixture.now);
+    buyer.track("Bought a 100");
+    buyer.apply(CustomerCommand::Ingest(Box::new(Event { timestamp, ..event("late", EventKind::Track, "Looked") })));
+    assert_eq!(buyer.goal_value(), 100);
+}
+
+#[test]
+fn an_order_and_an_entry_event_with_one_timestamp_count_in_either_order() {
+    for names in [["Looked", "Bought"], ["Bought", "Looked"]] {
+        let mut buyer = Buyer::new("ana", &waiting(KEYED));
+        let timestamp = Some(buyer.fixture.now - SignedDuration::from_hours(1));
+        for name in names {
+            buyer.apply(CustomerCommand::Ingest(Box::new(Event { timestamp, ..event(name, EventKind::Track, name) })));
+        }
+        let log = &buyer.fixture.customer.sections().enrolments.analytics.conversions;
+        assert_eq!(log.firsts().len(), 1, "{names:?}");
+    }
+}
+
+#[test]
+fn a_refund_does_not_take_back_an_order_that_format_10_has_not_counted() {
+    let mut buyer = Buyer::new("ana", &waiting(KEYED));
+    buyer.fixture.settings.format = DataFormat(10);
+    let timestamp = Some(buyer.fixture.now);
+    buyer.track("Bought a 100");
+    buyer.apply(CustomerCommand::Ingest(Box::new(Event { timestamp, ..event("late", EventKind::Track, "Looked") })));
+    buyer.track("Bought b 30");
+    buyer.fixture.settings.format = DataFormat(11);
+    buyer.track("Refunded a 100");
+    assert_eq!(buyer.goal_value(), 30);
+}
+
+#[test]
+fn refunds_from_before_their_definition_stay_uncounted() {
+    let mut buyer = Buyer::new("ana", &waiting("margin: 1"));
+    buyer.track("Looked, Bought a 100, Refunded a 30");
+    buyer.publish(&waiting(KEYED));
+    let mut other = Buyer::new("ana-at-work", &waiting("margin: 1"));
+    other.track("Looked");
+    buyer.absorb(other);
+    assert_eq!(buyer.goal_value(), 100);
+}
+
+#[test]
+fn the_log_of_a_frequent_buyer_does_not_grow_with_their_open_windows() {
+    let documents = documents(KEYED, REVENUE_GOAL, "{id: done, exit: done}").replace("event: Looked", "event: Bought");
+    let mut buyer = Buyer::new("ana", &documents);
+    (0..100).for_each(|order| buyer.track(&format!("Bought o{order} 10")));
+    let log = &buyer.fixture.customer.sections().enrolments.analytics.conversions;
+    assert_eq!((buyer.goal_value(), log.conversions.iter().map(|it| it.goals.len()).sum::<usize>()), (990, 99));
 }
