@@ -91,6 +91,8 @@ pub struct Definitions {
     pub interventions: BTreeMap<JourneyId, BroadcastIntervention>,
     /// The [numbers](baton_source::Source::numbers_after) of the entries of sources in which some have moved.
     pub entry_numbers: BTreeMap<SourceId, Vec<usize>>,
+    /// For each measure whose buckets have been changed, the version that last did so.
+    pub changed_buckets: BTreeMap<MeasureId, u64>,
     /// The segments that wait for a fit.
     pub rebuilds: BTreeMap<SegmentId, SegmentRebuild>,
     /// What the documents refer to. The texts of templates are compiled elsewhere, which adds their references.
@@ -128,6 +130,11 @@ impl Definitions {
             ("language".to_owned(), Value::String(language)),
             ("timezone".to_owned(), Value::String(baton_model::time::zone_name(zone).into_owned())),
         ]
+    }
+
+    /// Returns the key under which a measure's results are stored. Results with other buckets have another.
+    pub fn edition_of(&self, measure: &EventMeasure) -> DefinitionsVersion {
+        DefinitionsVersion(measure.edition.0 ^ self.changed_buckets.get(&measure.id).copied().unwrap_or_default())
     }
 
     /// Returns the source with that id, ready to map payloads to events.
@@ -169,6 +176,7 @@ impl Definitions {
             scheduled_since: BTreeMap::new(),
             interventions: BTreeMap::new(),
             entry_numbers: BTreeMap::new(),
+            changed_buckets: BTreeMap::new(),
             rebuilds: BTreeMap::new(),
             references: DocumentReferences::default(),
             index: DependencyIndex::default(),

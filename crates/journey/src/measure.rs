@@ -14,8 +14,8 @@ pub const MEASURES_MAX: usize = 100;
 pub struct EventMeasure {
     /// Its id.
     pub id: MeasureId,
-    /// The key of the stored results: a hash of the measure's definition. Results from before data format 9 are stored
-    /// under 0.
+    /// A hash of what it measures, from which the [key of its results](crate::definitions::Definitions::edition_of)
+    /// is made. Results from before data format 9 are stored under 0.
     pub edition: DefinitionsVersion,
     /// The events that are observations.
     pub observed: EventFilter,

@@ -57,7 +57,6 @@ impl PublishDiff<'_> {
                 warnings.push(document.diagnostic(DiagnosticCode::AffectsOthers, &DocumentPath::root(), message));
             }
             affected.extend(others);
-            warnings.extend(self.mixed_histogram_warning(document));
             warnings.extend(next_dates(document, next, self.now));
         }
         let mut if_running = Vec::new();
@@ -96,16 +95,6 @@ impl PublishDiff<'_> {
                 .collect(),
             if_running,
         }
-    }
-
-    /// Warns if a measure keeps its results, but gets other buckets.
-    fn mixed_histogram_warning(&self, document: &Document) -> Option<DocumentError> {
-        let id = (document.kind == DocumentKind::Measure).then_some(document.id.as_str())?;
-        let (old, new) = self.before.measures.get(id).zip(self.next.definitions.measures.get(id))?;
-        let message = "earlier observations stay under their old bounds, so the histogram and the median are right only \
-                       for the days from tomorrow: give the measure a new id to start again";
-        (old.edition == new.edition && old.bounds != new.bounds)
-            .then(|| document.diagnostic(DiagnosticCode::LikelyMistake, &DocumentPath::root(), message))
     }
 
     /// Returns the ids of the journeys that depend on a document and are not over.

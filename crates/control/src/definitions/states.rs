@@ -1,5 +1,6 @@
 //! State that accompanies documents: whether a broadcast (a one-off send) is cancelled or resumed, whether a segment
-//! waits for a model to be trained, and how the entries of an event source are numbered.
+//! waits for a model to be trained, how the entries of an event source are numbered, and whether a measure has got
+//! other buckets.
 //!
 //! A publish derives the states from the previous version and stores their changes beside the documents, so that both
 //! are versioned, replicated and backed up together.
@@ -13,7 +14,7 @@ use baton_journey::document::DocumentKind;
 use baton_journey::rebuild::SegmentRebuild;
 use baton_journey::references::DocumentKey;
 use baton_model::text_id::JourneyId;
-use baton_storage::records::{BROADCAST_STATE, PublishedDocument, SEGMENT_STATE, SOURCE_STATE};
+use baton_storage::records::{BROADCAST_STATE, MEASURE_STATE, PublishedDocument, SEGMENT_STATE, SOURCE_STATE};
 use jiff::Timestamp;
 
 use super::requests::{ApplyRequest, BroadcastAction};
@@ -60,6 +61,16 @@ pub(super) fn advance(
     cancelled
 }
 
+/// Restarts the results of the measures whose buckets differ from those `before`.
+pub(super) fn restart_histograms(next: &mut Definitions, before: &Definitions) {
+    next.changed_buckets.clone_from(&before.changed_buckets);
+    for (id, measure) in &next.measures {
+        if before.measures.get(id).is_some_and(|old| old.bounds != measure.bounds) {
+            next.changed_buckets.insert(id.clone(), next.version.0);
+        }
+    }
+}
+
 /// The rows of the states that differ between two versions.
 pub(super) fn rows(before: &Definitions, next: &Definitions) -> Vec<StateRow> {
     let old = encode_states(before);
@@ -98,6 +109,12 @@ pub(super) fn read(set: &mut Definitions, kind: &str, id: &str, row: Option<&Pub
                 row.text.split(' ').map(|number| number.parse().ok()).collect::<Option<_>>()?,
             );
         }
+        (MEASURE_STATE, None) => {
+            set.changed_buckets.remove(id);
+        }
+        (MEASURE_STATE, Some(row)) => {
+            set.changed_buckets.insert(id.parse().ok()?, row.text.parse().ok()?);
+        }
         _ => {}
     }
     Some(())
@@ -118,7 +135,8 @@ fn encode_states(set: &Definitions) -> BTreeMap<(&'static str, &str), String> {
     let sources = set.entry_numbers.iter().map(|(id, numbers)| {
         ((SOURCE_STATE, id.as_str()), numbers.iter().map(usize::to_string).collect::<Vec<_>>().join(" "))
     });
-    broadcasts.chain(segments).chain(sources).collect()
+    let measures = set.changed_buckets.iter().map(|(id, since)| ((MEASURE_STATE, id.as_str()), since.to_string()));
+    broadcasts.chain(segments).chain(sources).chain(measures).collect()
 }
 
 #[cfg(test)]
@@ -135,6 +153,7 @@ mod tests {
             ("BroadcastState", "resumed 000000000000000000000000000000ff", false),
             ("SegmentState", "frozen", false),
             ("SegmentState", "unbuilt", false),
+            ("MeasureState", "255", false),
         ] {
             let row = PublishedDocument {
                 kind: kind.to_owned(),

@@ -125,6 +125,9 @@ impl DefinitionStore {
             .collect();
         let cancelled = states::advance(definitions, before, request, &deleted, now);
         exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
+        if self.system.format() >= DataFormat::CONTRIBUTIONS {
+            states::restart_histograms(definitions, before);
+        }
         let states = states::rows(before, definitions);
         check_live_documents(&changed, definitions, before, now)
             .and_then(|()| check_schedules(&changed, definitions, before, now))

@@ -44,9 +44,6 @@ impl MeasureArgs {
     }
 }
 
-const OVERFLOW: &str = "warning: there were too many groups to keep apart, so the listed ones may lack observations: \
-                        group by something with fewer values";
-
 fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
     let zone = baton_model::time::zone(&found.zone).unwrap_or(TimeZone::UTC);
     let rows = found.rows.iter().map(|row| {
@@ -69,15 +66,11 @@ fn text(found: &pb::GetMeasuresResponse, has_histogram: bool) -> String {
             [bound, bucket.count.to_string(), bucket.cumulative_count.to_string()]
         })
     });
-    [
-        Some(results),
-        non_empty_table(["UP TO", "COUNT", "CUMULATIVE"], buckets),
-        found.has_incomplete_groups.then(|| OVERFLOW.to_owned()),
-    ]
-    .into_iter()
-    .flatten()
-    .collect::<Vec<_>>()
-    .join("\n\n")
+    [Some(results), non_empty_table(["UP TO", "COUNT", "CUMULATIVE"], buckets)]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join("\n\n")
 }
 
 fn format_value(row: &pb::MeasureResult, value: f64) -> String {

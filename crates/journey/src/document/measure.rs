@@ -45,8 +45,9 @@ pub struct MeasureDocument {
     /// Ignores events that follow the earlier one later than this. Requires `since`.
     #[serde(default)]
     pub within: Option<CalendarSpan>,
-    /// A CEL expression whose values group the results, such as `event.properties.plan`. The first 250 values are
-    /// kept apart, and results name the 50 most frequent. They outlive erasures, so do not group by personal data.
+    /// A CEL expression whose values group the results, such as `event.properties.plan`. Each shard keeps its first
+    /// 250 values apart. Results name the 50 most frequent of those that every shard has counted in full. They outlive
+    /// erasures, so do not group by personal data.
     #[serde(default)]
     pub by: Option<String>,
     /// The inclusive upper bounds of the histogram for `value`, in ascending order. The default suits scales and

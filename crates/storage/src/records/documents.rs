@@ -43,6 +43,10 @@ pub const SEGMENT_STATE: &str = "SegmentState";
 /// by position.
 pub const SOURCE_STATE: &str = "SourceState";
 
+/// The document kind for the buckets of a measure, once they have been changed. The text is the number of the
+/// version that last changed them.
+pub const MEASURE_STATE: &str = "MeasureState";
+
 /// One revision of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedDocument {
@@ -74,7 +78,8 @@ impl PublishedDocument {
 
     /// Returns whether this row is a real document, and not a deletion or a state row.
     pub fn is_document(&self) -> bool {
-        !self.is_deletion() && ![BROADCAST_STATE, SEGMENT_STATE, SOURCE_STATE].contains(&self.kind.as_str())
+        !self.is_deletion()
+            && ![BROADCAST_STATE, SEGMENT_STATE, SOURCE_STATE, MEASURE_STATE].contains(&self.kind.as_str())
     }
 }
 
