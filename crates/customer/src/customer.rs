@@ -287,6 +287,7 @@ impl Customer {
         let pinned = state.enrolments.live.values();
         let pinned = pinned.filter_map(|it| Some((&*environment.library.version(it.version)?.selectors, &it.journey)));
         let is_short = self.log.is_short();
+        self.log.expired_matches = Arc::clone(&state.enrolments.expired_matches);
         self.log.rules.begin(&environment.library.timetable().selectors, pinned, is_short);
         Turn {
             id: &self.id,

@@ -19,7 +19,7 @@ use std::sync::{Arc, LazyLock};
 use baton_model::event::Event;
 use baton_model::history::{EventHistory, HistorySource, InputNumber, StoredEvent};
 use baton_model::text_id::{EventName, MessageId};
-use baton_rules::{RuleState, TrackedHistory as _};
+use baton_rules::{ExpiredMatches, RuleState, TrackedHistory as _};
 use jiff::Timestamp;
 
 use crate::DecisionSettings;
@@ -45,6 +45,8 @@ pub(crate) struct EventLog {
     is_pinned: Cell<bool>,
     /// The incremental state that rules derive from the events.
     pub rules: RuleState,
+    /// The customer's [expired matches](crate::Enrolments::expired_matches), as the current decision sees them.
+    pub expired_matches: Arc<ExpiredMatches>,
     /// Ids of events that were removed.
     pub dedup_index: DedupIndex,
 }

@@ -46,7 +46,8 @@ mod unsigned;
 mod warnings;
 
 pub use baton_governance::{AttemptId, AttemptOutcome, EnrolmentData, OutboxChange, ProviderReply, was_attempted};
-pub use baton_rules::{EventFields, EventTrack, StoredRuleState, TrackedEvent};
+pub use baton_rules::{EventFields, EventTrack, ExpiredMatches, StoredRuleState, TrackedEvent};
+pub use baton_stats::{AttributionModel, ExperimentCohort};
 pub use command::{CustomerCommand, FullQueuePolicy, ModelChoice};
 pub use contribution::{ConversionShare, Standing};
 pub use customer::Customer;

@@ -55,6 +55,7 @@ pub use outcome::RuleOutcome;
 pub use reads::RuleReads;
 pub use reference::{HasReferences, ReferenceTarget, RuleReference};
 pub use rule::Rule;
+pub use rule::expired::ExpiredMatches;
 pub use rule::named_number::{CAUSE_PROPERTY, NamedNumber, SEGMENT_PROPERTY};
 pub use rule::score::{ScoreModel, ScoreScale, ScoreSignal};
 pub use rule::selector::EventSelectors;

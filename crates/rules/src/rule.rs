@@ -5,6 +5,7 @@ mod compile;
 mod condition;
 mod did;
 mod event_part;
+pub(crate) mod expired;
 mod membership;
 mod message;
 pub(crate) mod named_number;

@@ -1,7 +1,7 @@
 //! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, of stored events,
 //! and of the timelines that their aliases had before they were merged.
 
-use baton_customer::{Customer, MergeClaim, RenderInputs};
+use baton_customer::{Customer, MergeClaim, RenderInputs, TrackedEvent};
 use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{SendId, ShardId};
 use baton_model::permission::CustomerRecipient;
@@ -197,7 +197,21 @@ fn state(customer: &Customer) -> pb::ExportCustomerResponse {
             &enrolment.context.as_ref().unwrap_or(&enrolment.event.properties).to_fields(),
         )
     });
+    let remembered = enrolments.expired_matches.0.iter().flat_map(|((name, _), track)| {
+        track.matches().iter().map(|TrackedEvent { at, id, value, fields, .. }| {
+            let mut values = Fields::from_iter([("occurred_at".to_owned(), at.to_string().as_str().into())]);
+            values.extend(id.as_ref().map(|id| ("message_id".to_owned(), id.as_str().into())));
+            values.extend(value.clone().map(|value| ("value".to_owned(), value)));
+            for (part, fields) in
+                fields.iter().flat_map(|it| [("properties", &it.properties), ("context", &it.context)])
+            {
+                values.insert(part.to_owned(), Value::Map(fields.to_fields()));
+            }
+            stored_values(name.to_string(), &values)
+        })
+    });
     pb::ExportCustomerResponse {
+        remembered_events: remembered.collect(),
         customer: Some(pb::Customer { customer_id: customer.id().to_string(), ..Default::default() }),
         entry_counts: entry_counts.collect(),
         assignments: variants.chain(hold_outs).collect(),

@@ -4,7 +4,7 @@
 //! load adds the events since then to the state again.
 
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
-use baton_rules::{RuleHistory, RuleState, RuleStateWrite, TrackedHistory};
+use baton_rules::{ExpiredMatches, RuleHistory, RuleState, RuleStateWrite, TrackedHistory};
 
 use super::EventLog;
 use crate::{CustomerHead, SectionSet};
@@ -26,6 +26,10 @@ impl RuleHistory for EventLog {
 impl TrackedHistory for EventLog {
     fn state(&self) -> &RuleState {
         &self.rules
+    }
+
+    fn expired(&self) -> Option<&ExpiredMatches> {
+        Some(&self.expired_matches)
     }
 
     fn newest(&self) -> InputNumber {

@@ -96,6 +96,8 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     if let Some(theirs) = state.enrolments.conversation.clone() {
         crate::conversation::absorb(turn, *theirs);
     }
+    // Segments are evaluated before the enrolments are merged, and must see the expired events of both.
+    Arc::make_mut(&mut turn.log.expired_matches).absorb(&state.enrolments.expired_matches);
     let inherited = inherit_segments(turn, state);
     let queued_before = turn.internal_inputs.len();
     segments::update(turn);
@@ -106,10 +108,7 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
         ignore_unsigned_memberships(turn, &inherited, &state.profile);
     }
     enrolments::absorb(turn, &secondary, state);
-    let retained_from = turn.at.checked_sub(turn.environment.settings.history_retention).unwrap_or(Timestamp::MIN);
-    for orders in [&our_orders, &state.enrolments.analytics.orders] {
-        invariants::orders_survive(orders, &turn.state.enrolments.analytics.orders, retained_from);
-    }
+    turn.log.expired_matches = Arc::clone(&turn.state.enrolments.expired_matches);
     if state.version < turn.current.version {
         // Documents were published while these enrolments were in transit, so they have not adopted them.
         let withdrawn = withdrawal::withdraw_entries(turn);

@@ -234,8 +234,9 @@ fn merge_counts(ours: &mut Enrolments, theirs: &Enrolments) {
         let served = ours.served.entry(journey.clone()).or_insert(*their_time);
         *served = (*their_time).max(*served);
     }
-    let room = Enrolments::OPEN_GOALS_MAX.saturating_sub(ours.open_goals.len());
-    ours.open_goals.extend(theirs.open_goals.iter().rev().take(room).rev().cloned());
+    ours.open_goals.extend(theirs.open_goals.iter().cloned());
+    goals::limit_windows(&mut ours.open_goals);
+    Arc::make_mut(&mut ours.expired_matches).absorb(&theirs.expired_matches);
 }
 
 /// Where both have a variant or a side of a hold-out, the primary's decides from now on. The secondary's conversions

@@ -8,6 +8,7 @@ use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run};
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CorrelationKey, JourneyId};
 use baton_model::value::EncodedFields;
+use baton_rules::ExpiredMatches;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
@@ -42,6 +43,8 @@ pub struct Enrolments {
     pub analytics: AnalyticsState,
     /// The conversation with support, which `escalate` steps open and wait for.
     pub conversation: Option<Box<Conversation>>,
+    /// What rules without a moving window still know about the events that the history has lost.
+    pub expired_matches: Arc<ExpiredMatches>,
 }
 
 /// The key under which entries are counted. It normally has at most one live enrolment.

@@ -168,6 +168,22 @@ impl Turn<'_> {
         self.log.rules.finish(&self.facts(&self.environment.settings.fallback_zone), &*self.log);
     }
 
+    /// Keeps what rules without a moving window need of the events below `end`, which the history is about to lose.
+    pub fn keep_expiring_matches(&mut self, end: InputNumber) {
+        // A decision that only records a failure must not run the event filters of the newest rules.
+        let has_failed = self.state.head.version != self.current.version;
+        // The primary of an alias has the same events.
+        if !self.supports(DataFormat::LASTING_RULES) || has_failed || self.state.identity.seal.is_some() {
+            return;
+        }
+        let facts = self.facts(&self.environment.settings.fallback_zone);
+        let end = Some(end).filter(|end| self.log.has_before(*end));
+        let known = &self.state.enrolments.expired_matches;
+        if let Some(kept) = self.log.rules.with_expiring(known, end, self.at, &facts, &*self.log) {
+            Arc::make_mut(&mut self.state.enrolments).expired_matches = Arc::new(kept);
+        }
+    }
+
     /// The zone whose clock an enrolment of `journey` follows.
     pub fn zone_for(&self, journey: &Journey) -> TimeZone {
         zone(&self.state, Some(journey), &self.environment.settings.fallback_zone).clone()

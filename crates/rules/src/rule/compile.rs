@@ -187,7 +187,7 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         // The newest n matches decide whether there are at least n, unless the filter's result can change over time.
         let needs_all = *times.end() != usize::MAX || filter_moves || did.name.is_some();
         let newest = if needs_all { usize::MAX } else { *times.start() };
-        let selection = self.selection(Some(&did.event), filter, Vec::new(), window?, newest, did.unsigned);
+        let selection = self.selection(Some(&did.event), filter, Vec::new(), window?, newest, did.unsigned).lasting();
         self.check_name(did.name.as_deref())?;
         Some(DidCondition { selection, times, name: did.name.as_deref().map(Box::from) })
     }
@@ -258,8 +258,9 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
         if let Some(name) = property.first() {
             self.errors.add_reference_at("property", ReferenceTarget::Property(name.clone()));
         }
-        let selection =
-            self.selection(Some(&aggregate.event), filter?, property, window?, usize::MAX, aggregate.unsigned);
+        let selection = self
+            .selection(Some(&aggregate.event), filter?, property, window?, usize::MAX, aggregate.unsigned)
+            .lasting();
         let AggregateDocument { function, name, .. } = aggregate;
         // These return an event's own text, which may be from an unsigned browser event.
         if name.is_some() && matches!(function, AggregateFunction::First | AggregateFunction::Last) {
@@ -400,6 +401,7 @@ impl<'c, 'n> RuleCompiler<'c, 'n> {
             selector: Arc::new(EventSelector::new(event.cloned(), filter, property, unsigned == Some(true))),
             window,
             newest_max: newest,
+            is_lasting: false,
         }
     }
 

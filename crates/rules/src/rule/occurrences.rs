@@ -33,9 +33,16 @@ pub(super) struct EventSelection {
     pub(super) window: EventWindow,
     /// How many of the newest events up to now can affect the result. Older ones are not read.
     pub(super) newest_max: usize,
+    /// Whether its matches [outlive the history](super::expired).
+    pub(super) is_lasting: bool,
 }
 
 impl EventSelection {
+    /// Lets the matches outlive the history, unless the window moves past them anyway.
+    pub(super) fn lasting(self) -> Self {
+        Self { is_lasting: !matches!(self.window, EventWindow::Within(_)), ..self }
+    }
+
     /// The name of the events.
     pub(super) fn event(&self) -> &str {
         self.selector.event.as_ref().map_or("", |event| event.as_str())
@@ -95,10 +102,14 @@ impl<'f> RuleEvaluator<'_, 'f> {
             reach.newest = usize::MAX;
         }
         let track = history.state().track(selection, reach, self.facts, history);
-        Some(track.unwrap_or_else(|lack| {
+        let track = track.unwrap_or_else(|lack| {
             self.budget.fail(lack);
             Arc::default()
-        }))
+        });
+        Some(match history.expired() {
+            Some(expired) => expired.complete(selection, track, &self.facts.taxonomy.aliases),
+            None => track,
+        })
     }
 
     /// The events of a selection; `None` if the budget does not suffice.

@@ -24,6 +24,9 @@ const KEY_VERSION: u32 = 2;
 pub(super) struct EventSelector {
     /// Identifies the track, in memory and on disk.
     pub(super) key: u64,
+    /// Identifies its [expired matches](super::expired) among those of its event. Those cannot be built again, so it
+    /// must never change for a selector that means the same.
+    pub(super) lasting_key: u64,
     /// `None` selects all events.
     pub(super) event: Option<EventName>,
     pub(super) filter: Option<RuleCondition>,
@@ -48,17 +51,22 @@ impl EventSelector {
     ) -> Self {
         let is_dynamic = filter.as_ref().is_some_and(|(_, reads)| *reads != RuleReads::default());
         let filter = filter.map(|(filter, _)| filter);
-        let mut source = String::new();
+        let mut conditions = Vec::new();
         let mut fields = <[BTreeSet<_>; 2]>::default();
         if let Some(filter) = &filter {
             filter.walk(&mut |condition| {
-                append_key_part(&mut source, &condition.to_string());
+                conditions.push(condition.to_string());
                 if let RuleCondition::Expr(expression) = condition {
                     expression.event_fields(&mut |is_context, name| {
                         fields[usize::from(is_context)].insert(name.map(str::to_owned));
                     });
                 }
             });
+        }
+        let lasting_key = super::expired::lasting_key(&conditions, &property, has_unsigned);
+        let mut source = String::new();
+        for condition in &conditions {
+            append_key_part(&mut source, condition);
         }
         let mut text = format!("{KEY_VERSION} {is_dynamic} {has_unsigned} ");
         append_key_part(&mut text, event.as_ref().map_or("", EventName::as_str));
@@ -77,6 +85,7 @@ impl EventSelector {
         }
         Self {
             key: xxhash_rust::xxh3::xxh3_64(text.as_bytes()),
+            lasting_key,
             event,
             filter,
             is_dynamic,
@@ -171,7 +180,10 @@ impl EventSelectors {
             Some(event) => self.by_event.entry(event.clone()).or_default().push(Arc::clone(selector)),
             None => self.all_events.push(Arc::clone(selector)),
         }
-        if !known.iter().any(|known| known.window == selection.window && known.newest_max == selection.newest_max) {
+        let is_same = |EventSelection { window, newest_max, is_lasting, .. }: &EventSelection| {
+            (window, *newest_max, *is_lasting) == (&selection.window, selection.newest_max, selection.is_lasting)
+        };
+        if !known.iter().any(is_same) {
             known.push(selection.clone());
         }
     }

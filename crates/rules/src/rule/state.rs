@@ -15,6 +15,8 @@ use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 
 use self::build::BuildProgress;
+use super::expired::ExpiredMatches;
+use super::occurrences::EventSelection;
 use super::selector::EventSelectors;
 use super::track::EventTrack;
 use crate::budget::EvaluationBudget;
@@ -43,6 +45,11 @@ impl RuleHistory for EventHistory {}
 pub trait TrackedHistory {
     /// The state.
     fn state(&self) -> &RuleState;
+
+    /// The matches that have outlived the history, if any are kept.
+    fn expired(&self) -> Option<&ExpiredMatches> {
+        None
+    }
 
     /// The number of the newest event; 0 if there is none.
     fn newest(&self) -> InputNumber;
@@ -167,6 +174,14 @@ impl RuleState {
     /// Removes the events below `first`, which the history no longer has.
     pub fn remove_before(&mut self, first: InputNumber) {
         self.0.get_mut().remove(|number| number < first);
+    }
+
+    /// Returns the selections whose matches outlive the history.
+    pub(super) fn lasting_selections(&self) -> Vec<EventSelection> {
+        let all = self.0.borrow();
+        let selections =
+            all.current.iter().flat_map(|current| current.by_key.values()).chain(all.pinned.by_key.values());
+        selections.flatten().filter(|selection| selection.is_lasting).cloned().collect()
     }
 
     /// Whether it should be saved before the next checkpoint.

@@ -83,7 +83,7 @@ pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRuleState) -> Result
     Ok(())
 }
 
-fn put_track(track: &EventTrack, out: &mut Vec<u8>) {
+pub(super) fn put_track(track: &EventTrack, out: &mut Vec<u8>) {
     track.floor().put(out);
     track.last_rejected().is_some().put(out);
     (track.matches().len() as u64).put(out);
@@ -93,7 +93,7 @@ fn put_track(track: &EventTrack, out: &mut Vec<u8>) {
     }
 }
 
-fn take_track(input: &mut ByteReader<'_>) -> Result<EventTrack, MalformedDataError> {
+pub(super) fn take_track(input: &mut ByteReader<'_>) -> Result<EventTrack, MalformedDataError> {
     let (floor, has_rejected) = Layout::take(input)?;
     let mut previous = (0, 0);
     let matches = (0..input.count()?).map(|_| take_match(input, &mut previous)).collect::<Result<VecDeque<_>, _>>()?;
