@@ -97,7 +97,7 @@ async fn positions_carry_over_pages_parts_and_runs() {
     send_many(&caller, 4_000..8_000, 4_000, 0).await;
     assert_eq!(export.run(&node, 0).await["rows"]["events"], 4_000);
     let files = export.files("events");
-    assert_eq!(export.run(&node, 0).await["rows"].as_object().unwrap().values().collect::<Vec<_>>(), [0; 8]);
+    assert_eq!(export.run(&node, 0).await["rows"].as_object().unwrap().values().collect::<Vec<_>>(), [0; 9]);
     assert_eq!((export.files("events"), export.files("_state").len()), (files, 1));
     export.has_distinct("events", 8_000);
 }
@@ -387,4 +387,44 @@ async fn an_export_after_a_restore_lists_earlier_erasures_and_tells_two_restores
     assert!(new.run(&first, 6).await["gaps"]["unread_locations"][&location].is_string());
     caller.run(&format!("{} --forget-previous {location}", new.arguments().join(" "))).await;
     new.run(&first, 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_latest_contributions_of_each_customer_add_up_to_the_revenue() {
+    let (node, caller, export) = start("").await;
+    let documents = "{kind: Revenue, id: default, event: Bought, value: event.properties.total, currency: EUR,
+        key: event.properties.order, refund: {event: Refunded, value: event.properties.total}}
+---
+{kind: Journey, id: a, category: service, entry: {event: Seen}, goal: {revenue: true, within: 7d},
+ holdout: {share: 0.001}, steps: [{id: a, exit: a}]}";
+    caller.apply(documents).await;
+    let event = |id, name, total: u32| track(id, &format!("{id} {name}"), name, &json!({"order": "a", "total": total}));
+    for id in ["ada", "bob"] {
+        accepted(node.connection(), vec![event(id, "Seen", 0), event(id, "Bought", 100)]).await;
+    }
+    export.run(&node, 0).await;
+    accepted(node.connection(), vec![event("ada", "Refunded", 30), event("bob", "Browsed", 0)]).await;
+    export.run(&node, 0).await;
+    let rows = || export.rows("contributions", "customer_id number kind conversions value");
+    let mut expected = vec![
+        "ada 1 first_window 1.0 100.0",
+        "ada 1 goal 1.0 100.0",
+        "ada 2 first_window 1.0 70.0",
+        "ada 2 goal 1.0 70.0",
+        "bob 1 first_window 1.0 100.0",
+        "bob 1 goal 1.0 100.0",
+    ];
+    let without_continuous = || rows().into_iter().filter(|row| !row.contains("continuous")).collect::<Vec<_>>();
+    assert_eq!(without_continuous(), expected);
+
+    caller.run("customer merge bob ada --reason duplicate").await;
+    eventually("the merge", async || {
+        export.run(&node, 0).await;
+        rows().iter().any(|row| row.starts_with("ada 3")).then_some(())
+    })
+    .await;
+    expected.extend(["ada 3 first_window 1.0 70.0"; 2]);
+    expected.extend(["ada 3 goal 1.0 0.0", "ada 3 goal 1.0 70.0", "bob 2 none 0.0 0.0"]);
+    expected.sort_unstable();
+    assert_eq!(without_continuous(), expected);
 }

@@ -10,21 +10,13 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tests::binary::baton;
 use tests::caller::TestCaller;
+use tests::duckdb::{self, GUIDE, queries};
 use tests::page;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::sleep;
 
 use crate::{Skipped, libraries, shell};
-
-const QUERY: &str = r#"venv/bin/python -c "
-import duckdb, json
-result = duckdb.execute(open('query.sql').read())
-names = [column[0] for column in result.description]
-print(json.dumps([dict(zip(names, row)) for row in result.fetchall()], default=str))
-""#;
-
-const GUIDE: &str = "docs/guides/export.md";
 
 const KILLS: usize = 3;
 
@@ -57,37 +49,34 @@ pub(crate) async fn its_counts_equal_the_statistics() -> Result<String, Skipped>
         check_columns(directory, dataset).await;
     }
 
-    for dataset in ["profiles", "permissions", "messages"] {
+    for dataset in ["profiles", "permissions", "messages", "contributions"] {
         check_columns(directory, dataset).await;
     }
-    let guide = page::read(GUIDE);
-    let queries = |heading| page::blocks(page::section(&guide, heading)).into_iter().filter(|block| block.0 == "sql");
     let statistics: Value = caller.post("/baton.v1.JourneyService/Stats", "{}").await.body.parse().unwrap();
-    for (_, sql) in queries("Reproduce the statistics") {
+    for sql in &queries("Reproduce the statistics") {
         compare(&query(directory, sql).await, statistics["rows"].as_array().unwrap());
     }
+    compare_arms(directory, &caller, &queries("Reproduce an experiment")[0]).await;
     let names: Value = caller.post("/baton.v1.InsightService/ListEventNames", "{}").await.body.parse().unwrap();
     compare_events(directory, &names).await;
 
     let erased = &query(directory, "SELECT customer_id FROM changes WHERE kind = 'merged'").await[0]["customer_id"];
     caller.run(&format!("customer erase {} --reason ticket", erased.as_str().unwrap())).await;
     export("export").await;
-    for (_, sql) in queries("Query with DuckDB").chain(queries("Merged customers")) {
+    for sql in &[queries("Query with DuckDB"), queries("Merged customers")].concat() {
         assert!(!query(directory, sql).await.is_empty(), "{sql}");
     }
-    let deletion = queries("Erasures and personal data").next().unwrap().1;
+    let deletion = &queries("Erasures and personal data")[0];
     let lost = "SELECT customer_id FROM events EXCEPT SELECT customer_id FROM my_events";
     let lost = query(directory, &format!("CREATE TABLE my_events AS FROM events; {deletion} {lost}")).await;
     assert!(lost.len() == 2 && lost.contains(&json!({"customer_id": erased})), "a customer and an alias: {lost:?}");
     fs::remove_dir_all(directory.join("export")).unwrap();
-    audience::compare(directory, queries("Who may be contacted").next().unwrap().1).await;
+    audience::compare(directory, &queries("Who may be contacted")[0]).await;
     Ok(summary)
 }
 
 async fn query(directory: &Path, sql: &str) -> Vec<Value> {
-    let views = fs::read_to_string(directory.join("export/duckdb.sql")).unwrap();
-    fs::write(directory.join("query.sql"), views + sql).unwrap();
-    serde_json::from_str(&shell::run(directory, QUERY).await).unwrap()
+    duckdb::query(&directory.join("export"), sql).await
 }
 
 /// Kills a run as soon as it has published one file of a part.
@@ -121,7 +110,10 @@ async fn report_outcomes(caller: &TestCaller, directory: &Path) {
 async fn check_columns(directory: &Path, dataset: &str) {
     let describe = |from: &str| format!("SELECT column_name, column_type FROM (DESCRIBE FROM {from}) ORDER BY 1");
     let columns = query(directory, &describe(dataset)).await;
-    assert_eq!(columns, query(directory, &describe(&format!("'export/{dataset}/*.jsonl.gz'"))).await);
+    assert_eq!(
+        columns,
+        query(directory, &describe(&format!("'{}/export/{dataset}/*.jsonl.gz'", directory.display()))).await
+    );
     let guide = page::read(GUIDE);
     for name in columns.iter().map(|column| column["column_name"].as_str().unwrap()) {
         assert!(page::section(&guide, "Columns").contains(&format!("`{name}`")), "{name}");
@@ -141,10 +133,29 @@ fn compare(rows: &[Value], statistics: &[Value]) {
     }
 }
 
+/// The participants of each arm, their conversions and their value equal those of the experiments.
+async fn compare_arms(directory: &Path, caller: &TestCaller, sql: &str) {
+    let rows = query(directory, sql).await;
+    assert!(rows.iter().any(|row| number(&row["value"]) > 0.0), "{rows:?}");
+    for row in &rows {
+        let request = json!({"journey": row["journey"]}).to_string();
+        let statistics = caller.post("/baton.v1.JourneyService/Stats", &request).await.json();
+        let experiments = statistics["experiments"].as_array().unwrap();
+        let mut arms = experiments.iter().flat_map(|experiment| experiment["arms"].as_array().unwrap());
+        let arm = arms.find(|arm| arm["name"] == row["arm"]).unwrap();
+        let cohorts = rows.iter().filter(|it| (&it["journey"], &it["arm"]) == (&row["journey"], &row["arm"]));
+        for column in ["units", "goals", "value"] {
+            let sum: f64 = cohorts.clone().map(|cohort| number(&cohort[column])).sum();
+            assert!((sum - number(&arm[column])).abs() < 0.001, "{column}: {sum} in {row}, not {arm}");
+        }
+    }
+}
+
 /// A statistic, summed over its reasons. The JSON API writes large integers as strings.
 fn number(value: &Value) -> f64 {
     match value {
         Value::Array(counts) => counts.iter().map(|count| number(&count["count"])).sum(),
+        Value::Object(credit) => number(&credit["value"]),
         Value::String(text) => text.parse().unwrap(),
         other => other.as_f64().unwrap_or_default(),
     }

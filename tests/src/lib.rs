@@ -17,6 +17,7 @@ pub mod broker;
 pub mod caller;
 pub mod console_fixture;
 pub mod curl;
+pub mod duckdb;
 pub mod enrolments;
 pub mod events;
 pub mod fake_http;

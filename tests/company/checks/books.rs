@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
+use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use tests::duckdb;
 
 use crate::company::{Company, ExportLocation, items, text};
 use crate::providers::Delivery;
@@ -19,6 +21,7 @@ pub(crate) async fn balance(company: &Company) {
     check_welcome_codes(company).await;
     check_message_ids(company);
     check_revenue(company, &statistics, &insights);
+    check_revenue_in_duckdb(company, &statistics).await;
 }
 
 async fn check_counts(company: &Company, statistics: &Value, insights: &Value) {
@@ -119,6 +122,18 @@ fn check_revenue(company: &Company, statistics: &Value, insights: &Value) {
     let orders: Vec<Value> = orders.map(|event| text(&event["properties"]).parse().unwrap()).collect();
     assert_eq!(orders.len(), ledger.orders, "exported orders");
     assert_sum("the export", orders.iter().map(|order| &order["total"]), ledger.order_total);
+}
+
+async fn check_revenue_in_duckdb(company: &Company, statistics: &Value) {
+    let queries = duckdb::queries("Reproduce the statistics");
+    let sql = queries.iter().find(|sql| sql.contains("FROM contributions")).unwrap();
+    let rows = duckdb::query(Path::new(&company.export().directory), sql).await;
+    assert_sum("DuckDB", rows.iter().map(|row| &row["last_touch"]), company.ledger.reminded_revenue);
+    for journey in items(&statistics["rows"]) {
+        let row = rows.iter().find(|row| row["journey"] == journey["journey"]).unwrap_or_default();
+        let [found, expected] = [row, journey].map(|row| row["goal_value"].as_f64().unwrap_or_default());
+        assert!((found - expected).abs() < 0.005, "DuckDB has {found} for {journey}");
+    }
 }
 
 fn assert_sum<'a>(report: &str, amounts: impl Iterator<Item = &'a Value>, cents: u32) {

@@ -6,6 +6,7 @@
 //! Callers name the shards that the cluster was initialised with, so their positions outlive a split. Each descendant
 //! of such a shard reads a part of the page, and the page ends where the first part does.
 
+mod contributions;
 mod part;
 mod rows;
 mod state;

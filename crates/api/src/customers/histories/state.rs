@@ -1,4 +1,5 @@
-//! The rows of an export that hold a customer's current state: `profiles`, `permissions` and `messages`.
+//! The rows of an export that hold a customer's current state: `profiles`, `permissions`, `contributions` and
+//! `messages`.
 //!
 //! Permissions are the verdicts of [`may_contact`], so that no warehouse has to repeat its rules.
 
@@ -82,6 +83,10 @@ impl StateReader<'_> {
         add_if_changed("profiles", &mut position.profile_hash, vec![profile(customer)]);
         let mut tags = BTreeSet::new();
         add_if_changed("permissions", &mut position.permissions_hash, self.permissions(customer, &mut tags)?);
+        let contributions = super::contributions::rows(customer, position.contributions_hash != 0);
+        if !contributions.is_empty() {
+            add_if_changed("contributions", &mut position.contributions_hash, contributions);
+        }
         position.address_tags = tags.into_iter().collect();
         let sends = customer
             .sections()

@@ -90,7 +90,15 @@ pub(super) struct ExportGaps {
 
 /// A shard and the fields of a [`pb::HistoryPosition`]. There is one for each customer, so it is stored without names.
 #[derive(Serialize, Deserialize)]
-pub(super) struct CustomerPosition(u32, String, u64, i64, u64, #[serde(default)] (u64, u64, u64, Vec<u32>));
+pub(super) struct CustomerPosition(
+    u32,
+    String,
+    u64,
+    i64,
+    u64,
+    #[serde(default)] (u64, u64, u64, Vec<u32>),
+    #[serde(default)] u64,
+);
 
 impl CustomerPosition {
     pub(super) fn order(&self) -> (u32, &str) {
@@ -108,6 +116,7 @@ impl CustomerPosition {
             profile_hash,
             permissions_hash,
             address_tags,
+            contributions_hash: self.6,
         }
     }
 }
@@ -167,6 +176,7 @@ impl ExportCheckpoint {
                 it.input_time_ms,
                 it.record,
                 (it.revision, it.profile_hash, it.permissions_hash, it.address_tags),
+                it.contributions_hash,
             )
         };
         self.position_count += page.positions.len();

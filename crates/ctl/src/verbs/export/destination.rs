@@ -14,8 +14,17 @@ use crate::{CliError, CliExit};
 use baton_backup::{StoreAddress, StoreDirectory};
 
 /// The datasets of an export, each in its own directory.
-pub(super) const DATASETS: [&str; 8] =
-    ["events", "merged_events", "decisions", "outcomes", "changes", "profiles", "permissions", "messages"];
+pub(super) const DATASETS: [&str; 9] = [
+    "events",
+    "merged_events",
+    "decisions",
+    "outcomes",
+    "changes",
+    "profiles",
+    "permissions",
+    "messages",
+    "contributions",
+];
 
 /// The directory of checkpoints and staged files. Each name begins with the number of its part and a dot.
 const STATE_DIR: &str = "_state";
@@ -24,6 +33,12 @@ const STATE_DIR: &str = "_state";
 const EMPTY_FILE: &str = "0000000000.jsonl.gz";
 
 const VIEWS_FILE: &str = "duckdb.sql";
+
+/// The views that an existing file may lack, each with the words by which it is recognised.
+const LATER_VIEWS: [(&str, &str); 2] = [
+    ("VIEW permissions", include_str!("duckdb_state.sql")),
+    ("VIEW contributions", include_str!("duckdb_contributions.sql")),
+];
 
 const START_AGAIN: &str = "export to a new, empty location";
 
@@ -205,15 +220,15 @@ impl ExportDestination {
         };
         let located = |sql: &str| sql.replace("LOCATION", &location.replace('\'', "''"));
         let known = self.root.get(VIEWS_FILE).await?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-        if known.as_ref().is_some_and(|sql| sql.contains("VIEW permissions")) {
+        let is_missing = |(view, _): &(&str, &str)| known.as_ref().is_none_or(|sql| !sql.contains(view));
+        let missing: Vec<_> = LATER_VIEWS.into_iter().filter(is_missing).map(|(_, sql)| located(sql)).collect();
+        if missing.is_empty() {
             return Ok(());
         }
         if known.is_some() {
             self.root.remove(VIEWS_FILE).await?;
         }
-        let sql = known.unwrap_or_else(|| located(include_str!("duckdb.sql")))
-            + "\n"
-            + &located(include_str!("duckdb_state.sql"));
+        let sql = known.unwrap_or_else(|| located(include_str!("duckdb.sql"))) + "\n" + &missing.join("\n");
         Ok(self.root.create(VIEWS_FILE, sql.into()).await.map(drop)?)
     }
 }
