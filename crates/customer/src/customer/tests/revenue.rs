@@ -334,7 +334,9 @@ fn an_order_and_an_entry_event_with_one_timestamp_count_in_either_order() {
         let mut buyer = Buyer::new("ana", &waiting(KEYED));
         let timestamp = Some(buyer.fixture.now - SignedDuration::from_hours(1));
         for name in names {
-            buyer.apply(CustomerCommand::Ingest(Box::new(Event { timestamp, ..event(name, EventKind::Track, name) })));
+            let client_timestamp = timestamp.map(|at| at.to_string());
+            let event = Event { timestamp, client_timestamp, ..event(name, EventKind::Track, name) };
+            buyer.apply(CustomerCommand::Ingest(Box::new(event)));
         }
         let log = &buyer.fixture.customer.sections().enrolments.analytics.conversions;
         assert_eq!(log.firsts().len(), 1, "{names:?}");
