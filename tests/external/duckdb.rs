@@ -110,10 +110,7 @@ async fn report_outcomes(caller: &TestCaller, directory: &Path) {
 async fn check_columns(directory: &Path, dataset: &str) {
     let describe = |from: &str| format!("SELECT column_name, column_type FROM (DESCRIBE FROM {from}) ORDER BY 1");
     let columns = query(directory, &describe(dataset)).await;
-    assert_eq!(
-        columns,
-        query(directory, &describe(&format!("'{}/export/{dataset}/*.jsonl.gz'", directory.display()))).await
-    );
+    assert_eq!(columns, query(directory, &describe(&format!("'export/{dataset}/*.jsonl.gz'"))).await);
     let guide = page::read(GUIDE);
     for name in columns.iter().map(|column| column["column_name"].as_str().unwrap()) {
         assert!(page::section(&guide, "Columns").contains(&format!("`{name}`")), "{name}");

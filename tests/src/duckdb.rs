@@ -27,11 +27,12 @@ pub fn queries(heading: &str) -> Vec<String> {
     blocks.filter(|(language, _)| *language == "sql").map(|(_, sql)| sql.to_owned()).collect()
 }
 
-/// Returns the rows of a query that may use the views of the export in this directory.
+/// Returns the rows of a query that may use the views of the export in this directory. It runs in its parent.
 pub async fn query(export: &Path, sql: &str) -> Vec<Value> {
     let views = fs::read_to_string(export.join("duckdb.sql")).unwrap();
     let environment = output(Command::new(INSTALL).arg("venv")).await;
     let mut python = Command::new(Path::new(environment.trim()).join("bin/python"));
+    python.current_dir(export.parent().unwrap());
     serde_json::from_str(&output(python.args(["-c", PROGRAM, &(views + sql)])).await).unwrap()
 }
 
