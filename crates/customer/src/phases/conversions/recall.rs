@@ -100,12 +100,11 @@ fn recall_credits(turn: &mut Turn<'_>, signal: GoalSignal<'_>, counted: &Counted
         let journey = library.version(send.kind.version).and_then(|set| set.journeys.get(&send.kind.journey));
         let journey = journey.map(|journey| &**journey);
         let Some((goal, sent_at)) = journey.and_then(|it| it.goal.as_ref()).zip(send.counted_at()) else { continue };
-        let value = match &goal.revenue {
-            Some(revenue) => revenue::order_value(turn, revenue, signal).unwrap_or(ConversionValue::Undefined),
-            None => {
-                let view = EvaluationView { event: signal.event(), ..EvaluationView::default() };
-                GoalMatch::from_expression(turn, goal.value.as_ref(), EvaluationView { journey, ..view }).value
-            }
+        let value = if let Some(revenue) = &goal.revenue {
+            revenue::order_value(turn, revenue, signal).unwrap_or(ConversionValue::Undefined)
+        } else {
+            let view = EvaluationView { journey, event: signal.event(), ..EvaluationView::default() };
+            GoalMatch::from_expression(turn, goal.value.as_ref(), view).value
         };
         let goals = &mut Arc::make_mut(&mut log_mut(turn).conversions[position]).goals;
         if let Some(known) = goals.iter_mut().find(|known| known.enrolled.enrolment == send.enrolment) {
