@@ -132,7 +132,7 @@ impl MessageService {
         listed.map_err(|error| QueryError::unavailable(self.customers.shard_of(id), error))
     }
 
-    /// Lists the addresses of a report whose message was erased with its customer. For any other customer, returns
+    /// Lists the addresses of a report whose message was erased with its customer. For any other message, returns
     /// `missing`.
     pub(super) async fn report_after_erasure(
         &self,
@@ -146,8 +146,13 @@ impl MessageService {
         let read =
             move |records: &dyn Records| Ok((erasures::tombstone(records, id)?, has_customer(records, &customer)?));
         let (tombstone, has_returned) = self.customers.read(&report.customer, read).await?;
-        let Some(tombstone) = tombstone.filter(|_| report.origin.stored_choice.is_none()) else {
+        if report.origin.stored_choice.is_some() {
             return Err(missing);
+        }
+        let Some(tombstone) = tombstone else {
+            // The erased id may have returned, and have been merged into this customer.
+            let linked = self.list.report_on_linked_message(report.send, action, report.at).await;
+            return linked.map_err(unavailable)?.map(drop).ok_or(missing);
         };
         let hasher = self.list.hasher().map_err(unavailable)?;
         let named = self.statements_for_recipients(report);
