@@ -106,6 +106,30 @@ async fn an_opt_out_under_an_erased_alias_reaches_the_last_address_of_the_person
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_opt_out_under_one_erased_id_follows_the_person_who_returns_under_another() {
+    let fixture = CustomerFixture::start().await;
+    fixture.ingest([with_default_email("finn"), with_default_email("f")]).await;
+    fixture.run("customer merge f finn --reason duplicate").await;
+    fixture.erase("finn").await;
+    fixture.assert_rejects_event(subscription("finn", "offers", "unsubscribed")).await;
+    fixture.run("customer allow f").await;
+    assert_eq!(refused_after(&fixture, "f", "at new").await, "offers");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_about_an_erased_message_follows_the_customer_into_whom_its_id_was_merged() {
+    let fixture = CustomerFixture::start().await;
+    fixture.ingest([with_email("finn", "x@finn.example"), did("finn", "Asked")]).await;
+    let offer = fixture.deliveries().remove(0);
+    fixture.erase("finn").await;
+    fixture.run("customer allow finn").await;
+    fixture.ingest([did("finn", "Browsed"), with_default_email("gwen")]).await;
+    fixture.run("customer merge finn gwen --reason duplicate").await;
+    fixture.run(&format!("message report finn {} complained", text(&offer["send_id"]))).await;
+    assert_eq!(refused_after(&fixture, "gwen", "at y").await, "news offers");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_opt_out_of_an_allowed_id_reaches_its_last_address_unless_it_has_another_of_that_type() {
     let fixture = CustomerFixture::start().await;
     for id in ["finn", "gwen", "hal"] {

@@ -1,7 +1,7 @@
 //! What outlasts an erasure. See "Opt-outs after an erasure" in `docs/guides/privacy.md`.
 
 use super::customer::{Customer, State};
-use super::statement::{Cause, OptOut};
+use super::statement::{Cause, OptOut, Time};
 use super::{Model, Truth, require};
 use crate::operation::{Id, Mailbox};
 
@@ -50,8 +50,18 @@ impl Model {
     }
 
     pub(super) fn allow(&mut self, id: Id) -> Option<()> {
+        require(self.customer(id).state == State::Erased)?;
+        // What the last address has got since the erasure may be the opt-out of another id of the person.
+        let entries = self.last_addresses(id).into_iter().flat_map(|(mailbox, _)| &self.list(mailbox).entries);
+        let entries: Vec<_> = entries.filter(|entry| entry.cause != Cause::Bounce).cloned().collect();
         let customer = self.customer_mut(id);
-        require(customer.state == State::Erased)?;
+        if entries.iter().any(|entry| customer.erased_at <= Some(Time::of_step(entry.step + 1))) {
+            let follow = |entry: OptOut| {
+                let cause = if entry.cause == Cause::Withdrawal { entry.cause } else { Cause::Inherited };
+                OptOut { cause, holds: Truth::Maybe, author: None, is_linked: true, ..entry }
+            };
+            customer.opt_outs.extend(entries.into_iter().map(follow));
+        }
         customer.state = State::Allowed;
         Some(())
     }

@@ -319,6 +319,11 @@ impl CustomerService {
         let at = to_millis(self.clock.now());
         let by = by.owner()?;
         self.erasure_of(&customer).await?;
+        let id = self.erasure_view()?.hasher.erasure_id(&customer);
+        let tombstone = self.customers.read(&customer, move |records| erasures::tombstone(records, id)).await?;
+        if let Some(tombstone) = tombstone.filter(|tombstone| tombstone.allowed.is_none()) {
+            Box::pin(self.list.link_later_opt_outs(tombstone)).await.map_err(ClusterError::from)?;
+        }
         self.customers.command(customer.clone(), CustomerCommand::Allow { at, by }).await?;
         copy_tombstone(&self.customers, &self.list, &customer).await?;
         self.erasure_of(&customer).await

@@ -152,7 +152,8 @@ impl MessageService {
         let Some(tombstone) = tombstone else {
             // The erased id may have returned, and have been merged into this customer.
             let linked = self.list.report_on_linked_message(report.send, action, report.at).await;
-            return linked.map_err(unavailable)?.map(drop).ok_or(missing);
+            let address = linked.map_err(unavailable)?.ok_or(missing)?;
+            return self.list.link_reported(id, &[], vec![address]).await.map_err(unavailable);
         };
         let hasher = self.list.hasher().map_err(unavailable)?;
         let named = self.statements_for_recipients(report);
@@ -168,7 +169,8 @@ impl MessageService {
         let is_listed = !reported.is_empty();
         if report.status != MessageStatus::Bounced {
             if is_listed && self.list.has_authors() {
-                return self.list.link_reported(&tombstone, reported).await.map_err(unavailable);
+                let last: Vec<_> = tombstone.last_addresses().map(|address| address.key).collect();
+                return self.list.link_reported(id, &last, reported).await.map_err(unavailable);
             }
             if tombstone.allowed.is_none() || has_returned {
                 // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would

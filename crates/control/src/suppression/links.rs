@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use baton_model::erasure::{ErasureId, ExportedTombstone, HashedAddress, RetainedOptOut, Tombstone};
 use baton_model::permission::CustomerRecipient;
 use baton_model::profile::Profile;
-use baton_model::suppression::{AddressLink, SUPPRESSIBLE_KINDS, SuppressionEntry, SuppressionRecord};
+use baton_model::suppression::{
+    AddressLink, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionEntry, SuppressionRecord,
+};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
 use baton_model::time::{CLOCK_SKEW_MAX, saturating_add, to_millis};
@@ -163,11 +165,12 @@ impl SuppressionList {
         Ok(!self.write(changes.await?).await?.is_empty())
     }
 
-    /// Links an erased id and its last addresses to the addresses at which the person has just opted out, through one
-    /// of their old messages.
+    /// Links an id, and the `last` addresses of its erased customer, to the addresses at which the person has just opted
+    /// out through one of their old messages.
     pub async fn link_reported(
         &self,
-        tombstone: &Tombstone,
+        id: ErasureId,
+        last: &[u128],
         addresses: Vec<(ChannelKind, ListKey)>,
     ) -> Result<(), SuppressionError> {
         let now = to_millis(self.clock.now());
@@ -175,10 +178,32 @@ impl SuppressionList {
         let until = saturating_add(now, CLOCK_SKEW_MAX);
         let link = |(kind, ListKey(key))| AddressLink { kind, key, until, linked_at: None };
         let links: Vec<_> = addresses.into_iter().map(link).collect();
-        let last: Vec<_> = tombstone.addresses.iter().filter(|it| it.is_current).map(|it| it.key).collect();
         let former: Vec<_> = links.iter().copied().filter(|link| !last.contains(&link.key)).collect();
         let changes = last.iter().filter_map(|key| inheritance(ListKey(*key), &former, now));
-        self.write(changes.chain(id_links(tombstone.id, links)).collect()).await.map(drop)
+        self.write(changes.chain(id_links(id, links)).collect()).await.map(drop)
+    }
+
+    /// Links an id that is allowed again to those of its last addresses at which another id has opted out since the
+    /// erasure. That may have been another id of the same person, which nothing shows after an erasure.
+    pub async fn link_later_opt_outs(&self, tombstone: Tombstone) -> Result<(), SuppressionError> {
+        if !self.has_authors() {
+            return Ok(());
+        }
+        self.catch_up().await?;
+        let change = self.read(move |records, _| {
+            let mut links = Vec::new();
+            for HashedAddress { key, national, .. } in tombstone.last_addresses() {
+                let record = rows::record(records, ListKey(key))?.unwrap_or_default();
+                let opt_outs = record.personal_entries().filter(|entry| entry.cause == SuppressionCause::Unsubscribe);
+                let newest = opt_outs.map(|entry| entry.at).max();
+                let Some(until) = newest.filter(|at| tombstone.erased_at <= *at) else { continue };
+                let kinds: &[_] =
+                    if national.is_some() { &[ChannelKind::Sms, ChannelKind::Whatsapp] } else { &[ChannelKind::Email] };
+                links.extend(kinds.iter().map(|&kind| AddressLink { kind, key, until, linked_at: None }));
+            }
+            Ok(id_links(tombstone.id, links))
+        });
+        self.write(Vec::from_iter(change.await?)).await.map(drop)
     }
 
     /// Gives the links of one of a person's ids to another. It reads the local copy, so [catch up](Self::catch_up)
