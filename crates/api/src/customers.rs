@@ -217,7 +217,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
     ) -> Result<Response<pb::FindCustomersResponse>, Status> {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
-            self.find_within(&self.forwarder, request.get_ref(), deadline).await
+            self.find_with_sign_ups(request.into_inner(), deadline).await
         })
         .await
     }

@@ -216,11 +216,18 @@ async fn a_sign_up_is_about_email_can_be_repeated_and_is_erased_with_its_custome
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_person_who_has_only_signed_up_is_erased_by_their_address() {
+async fn a_person_who_has_only_signed_up_is_found_exported_and_erased_by_their_address() {
     let shop = RecipientFixture::start(FORM).await;
     shop.submit_form("ada@example.org").await;
     eventually("the request to confirm", async || shop.received_so_far("ada@example.org").pop()).await;
     let pending = shop.call("Message/List", &json!({"journey": "form"})).await["messages"][0]["customer_id"].take();
+    let found = shop.operator.run("customer find Ada@example.org").await;
+    assert_eq!(found.trim(), format!("{} (pending sign-up)", pending.as_str().unwrap()));
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("ada.json");
+    shop.operator.run(&format!("customer export --address Ada@example.org {}", file.display())).await;
+    assert!(std::fs::read_to_string(file).unwrap().contains("ada@example.org"));
+
     let erase = async |rest| shop.operator.try_run(&format!("customer erase --reason asked --address {rest}")).await;
     assert!(erase("ben@example.org").await.unwrap_err().contains("no customer has the address"));
     assert!(erase("Ada@example.org --dry-run").await.unwrap().contains("would erase 1 sign-up"));

@@ -82,16 +82,33 @@ impl CustomerService {
         deadline: CallDeadline,
     ) -> Result<Vec<AddressHolders>, RpcError> {
         let request = pb::FindCustomersRequest {
-            workspace: 0,
             include_former,
             skip_unverified,
             addresses: addresses.iter().map(to_pb).collect(),
+            ..Default::default()
         };
         let found = self.find_within(&self.forwarder.for_new_call(), &request, deadline).await?;
         Ok(found.holders.iter().map(|holders| AddressHolders(ids(holders))).collect())
     }
 
-    pub(super) async fn find_within(
+    pub(super) async fn find_with_sign_ups(
+        &self,
+        mut request: pb::FindCustomersRequest,
+        deadline: CallDeadline,
+    ) -> Result<pb::FindCustomersResponse, RpcError> {
+        let mut emails = Vec::new();
+        if std::mem::take(&mut request.include_sign_ups) {
+            let [address] = &parse(&request)?[..] else {
+                return Err(invalid_field("addresses", "must have one entry if `include_sign_ups` is set").into());
+            };
+            emails.extend(self.canonical_email(address.as_str()).filter(|_| address.kind() == AddressKind::Email));
+        }
+        let found = self.find_within(&self.forwarder, &request, deadline).await?;
+        let sign_up_ids = Box::pin(self.sign_ups(&emails)).await?.iter().map(ToString::to_string).collect();
+        Ok(pb::FindCustomersResponse { sign_up_ids, ..found })
+    }
+
+    async fn find_within(
         &self,
         forwarder: &Forwarder,
         request: &pb::FindCustomersRequest,
@@ -235,5 +252,5 @@ fn ids(holders: &pb::Holders) -> Vec<CustomerId> {
 fn response(holders: &[AddressHolders], shards: Vec<u32>) -> pb::FindCustomersResponse {
     let to_pb =
         |holders: &AddressHolders| pb::Holders { customer_ids: holders.0.iter().map(ToString::to_string).collect() };
-    pb::FindCustomersResponse { holders: holders.iter().map(to_pb).collect(), shards }
+    pb::FindCustomersResponse { holders: holders.iter().map(to_pb).collect(), shards, sign_up_ids: Vec::new() }
 }

@@ -106,12 +106,15 @@ impl CustomerService {
         written.filter_map(|email| self.canonical_email(email.as_str())).collect()
     }
 
-    fn canonical_email(&self, written: &str) -> Option<LookupAddress> {
+    pub(in crate::customers) fn canonical_email(&self, written: &str) -> Option<LookupAddress> {
         let destination = self.list.destination(ChannelKind::Email, written, &Fields::new())?;
         LookupAddress::new(AddressKind::Email, &destination.address.text)
     }
 
-    async fn sign_ups(&self, emails: &[LookupAddress]) -> Result<BTreeSet<CustomerId>, RpcError> {
+    pub(in crate::customers) async fn sign_ups(
+        &self,
+        emails: &[LookupAddress],
+    ) -> Result<BTreeSet<CustomerId>, RpcError> {
         let mut ids = BTreeSet::new();
         for email in emails {
             let list = self.list.hasher().map_err(ClusterError::from)?.sign_up_list(email.as_str());

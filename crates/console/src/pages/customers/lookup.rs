@@ -112,12 +112,8 @@ pub(crate) async fn find_exact(api: &ConsoleApi, query: &str) -> Result<Vec<Stri
         text if is_phone => Trait::Phone(text),
         _ => return Ok(ids),
     };
-    let request = pb::FindCustomersRequest {
-        skip_unverified: false,
-        workspace: 0,
-        include_former: false,
-        addresses: vec![pb::Address { address: Some(address) }],
-    };
+    let addresses = vec![pb::Address { address: Some(address) }];
+    let request = pb::FindCustomersRequest { addresses, ..Default::default() };
     match api.customers().find(request).await {
         Ok(found) => ids.extend(found.into_inner().holders.into_iter().flat_map(|holders| holders.customer_ids)),
         Err(status) if status.code() == Code::InvalidArgument => {}

@@ -97,16 +97,16 @@ impl CustomerEraseArgs {
     /// Returns the id to erase for an address. A person who has only signed up is no customer yet, and is erased under
     /// the id that their confirmation would give them.
     async fn id_for(&self, connection: &ClusterConnection, address: &str) -> Result<String, CliError> {
-        match Holders::find_only(connection, address).await {
-            Err(error) if error.exit == CliExit::NotFound && address.contains('@') => {
-                let Ok(id) = CustomerId::new(&address.trim().to_lowercase()) else { return Err(error) };
-                let preview = self.call(connection, id.as_str(), true).await?;
-                // An interrupted erasure may have removed the sign-ups already.
-                let is_meant = preview.sign_ups > 0 || preview.erasure.is_some() || self.suppress;
-                if is_meant && !preview.found { Ok(id.to_string()) } else { Err(error) }
-            }
-            found => found,
+        let holders = Holders::find(connection, address).await?;
+        if let Some(id) = holders.only_customer()? {
+            return Ok(id.clone());
         }
+        let id = CustomerId::new(&address.trim().to_lowercase()).ok().filter(|_| address.contains('@'));
+        let id = id.ok_or_else(|| holders.not_found())?;
+        let preview = self.call(connection, id.as_str(), true).await?;
+        // An interrupted erasure may have removed the sign-ups already.
+        let is_meant = preview.sign_ups > 0 || preview.erasure.is_some() || self.suppress;
+        if is_meant && !preview.found { Ok(id.to_string()) } else { Err(holders.not_found()) }
     }
 
     /// A line for the sign-ups, and one for each other customer with the same address.
@@ -144,10 +144,9 @@ impl CustomerEraseArgs {
         let mut details = Vec::new();
         for some in candidates.chunks(ADDRESSES_PER_LOOKUP) {
             let request = pb::FindCustomersRequest {
-                skip_unverified: false,
-                workspace: 0,
                 include_former: true,
                 addresses: some.iter().map(|(_, address)| address.clone()).collect(),
+                ..Default::default()
             };
             let call = async |node: baton_client::Node, request| node.customers().find(request).await;
             let found = connection.client().ask(request, call).await?;

@@ -18,7 +18,7 @@ pub struct CustomerExportArgs {
     /// ID of the customer
     #[arg(required_unless_present = "address", conflicts_with = "address")]
     customer_id: Option<String>,
-    /// Export the one customer who has this email address or phone number
+    /// Export the one customer who has this email address or phone number, or else its pending sign-up
     #[arg(long)]
     address: Option<String>,
     /// JSON file to write; it is readable only by you, and appears only when it is complete
@@ -33,8 +33,13 @@ pub struct CustomerExportArgs {
 impl CustomerExportArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { customer_id, address, file, events: only_events } = self;
+        let mut sign_ups = Vec::new();
         let customer_id = match address {
-            Some(address) => Holders::find_only(connection, &address).await?,
+            Some(address) => {
+                let holders = Holders::find(connection, &address).await?;
+                sign_ups.clone_from(&holders.sign_ups);
+                holders.only_customer()?.cloned().or_else(|| sign_ups.pop()).ok_or_else(|| holders.not_found())?
+            }
             None => customer_id.unwrap_or_default(),
         };
         let mut whole = pb::ExportCustomerResponse::default();
@@ -45,7 +50,8 @@ impl CustomerExportArgs {
         }
         let aliases = whole.customer.iter().flat_map(|customer| &customer.aliases).filter(|alias| alias.in_progress);
         let missing = |alias: &pb::Alias| format!("\n{} is still being merged: export that ID too", alias.customer_id);
-        let missing: String = aliases.map(missing).collect();
+        let pending = |id: &String| format!("\n{id} is a pending sign-up with this address: export that ID too");
+        let missing: String = aliases.map(missing).chain(sign_ups.iter().map(pending)).collect();
         let events = whole.timeline.iter().rev().filter_map(|entry| entry.event.as_ref()).chain(&whole.stored_events);
         let count = events.clone().count();
         let messages = if only_events { 0 } else { whole.messages.len() };

@@ -13,57 +13,67 @@ pub struct CustomerFindArgs {
     address: String,
 }
 
-/// The customers of one address. There is at least one.
+/// What is stored under one address.
 pub(super) struct Holders {
+    address: String,
     current: Vec<String>,
     former: Vec<String>,
+    /// The ids of its pending sign-ups.
+    pub(super) sign_ups: Vec<String>,
 }
 
 impl CustomerFindArgs {
     pub(super) async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let holders = Holders::find(connection, &self.address).await?;
-        let value = json!({"customer_ids": holders.current, "former_customer_ids": holders.former});
-        Ok(CommandOutput::new(value, holders.lines().join("\n")))
+        let lines = holders.lines();
+        if lines.is_empty() {
+            return Err(holders.not_found());
+        }
+        let Holders { current, former, sign_ups, .. } = holders;
+        let value = json!({"customer_ids": current, "former_customer_ids": former, "sign_up_ids": sign_ups});
+        Ok(CommandOutput::new(value, lines.join("\n")))
     }
 }
 
 impl Holders {
-    /// Returns the customer who has the address, if nobody else has had it. Otherwise the operator must choose, because
-    /// people share addresses, and a former one may have been a typing error.
-    pub(super) async fn find_only(connection: &ClusterConnection, address: &str) -> Result<String, CliError> {
-        let holders = Self::find(connection, address).await?;
-        if let ([only], []) = (&holders.current[..], &holders.former[..]) {
-            return Ok(only.clone());
-        }
-        let message = format!("the address `{address}` is shared, or is a former one; nothing was done");
-        let advice = "check which of these customers is the person, and name them by their ID";
-        Err(CliError { details: holders.lines(), ..CliError::new(CliExit::Refused, message, advice) })
+    pub(super) async fn find(connection: &ClusterConnection, address: &str) -> Result<Self, CliError> {
+        let ask = async |include_former: bool| {
+            let address = if address.contains('@') { Address::Email } else { Address::Phone }(address.to_owned());
+            let request = pb::FindCustomersRequest {
+                addresses: vec![pb::Address { address: Some(address) }],
+                include_former,
+                include_sign_ups: include_former,
+                ..Default::default()
+            };
+            let call = async |node: baton_client::Node, request| node.customers().find(request).await;
+            let mut found = connection.client().ask(request, call).await?;
+            Ok::<_, CliError>((found.holders.pop().unwrap_or_default().customer_ids, found.sign_up_ids))
+        };
+        let (current, _) = ask(false).await?;
+        let (mut former, sign_ups) = ask(true).await?;
+        former.retain(|id| !current.contains(id));
+        Ok(Self { address: address.to_owned(), current, former, sign_ups })
     }
 
-    async fn find(connection: &ClusterConnection, address: &str) -> Result<Self, CliError> {
-        let current = customer_ids(connection, address, false).await?;
-        let mut former = customer_ids(connection, address, true).await?;
-        former.retain(|id| !current.contains(id));
-        if current.is_empty() && former.is_empty() {
-            let advice = "use the complete address; it must match a customer's whole `email` or `phone` trait";
-            return Err(CliError::new(CliExit::NotFound, format!("no customer has the address `{address}`"), advice));
+    /// Returns the customer who has the address, if any. If another one has had it, the operator must choose, because
+    /// people share addresses, and a former one may have been a typing error.
+    pub(super) fn only_customer(&self) -> Result<Option<&String>, CliError> {
+        if self.current.len() <= 1 && self.former.is_empty() {
+            return Ok(self.current.first());
         }
-        Ok(Self { current, former })
+        let message = format!("the address `{}` is shared, or is a former one; nothing was done", self.address);
+        let advice = "check which of these customers is the person, and name them by their ID";
+        Err(CliError { details: self.lines(), ..CliError::new(CliExit::Refused, message, advice) })
+    }
+
+    pub(super) fn not_found(&self) -> CliError {
+        let advice = "use the complete address; it must match a customer's whole `email` or `phone` trait";
+        CliError::new(CliExit::NotFound, format!("no customer has the address `{}`", self.address), advice)
     }
 
     fn lines(&self) -> Vec<String> {
-        self.current.iter().cloned().chain(self.former.iter().map(|id| format!("{id} (former address)"))).collect()
+        let former = self.former.iter().map(|id| format!("{id} (former address)"));
+        let sign_ups = self.sign_ups.iter().map(|id| format!("{id} (pending sign-up)"));
+        self.current.iter().cloned().chain(former).chain(sign_ups).collect()
     }
-}
-
-async fn customer_ids(
-    connection: &ClusterConnection,
-    address: &str,
-    include_former: bool,
-) -> Result<Vec<String>, CliError> {
-    let address = if address.contains('@') { Address::Email } else { Address::Phone }(address.to_owned());
-    let addresses = vec![pb::Address { address: Some(address) }];
-    let request = pb::FindCustomersRequest { include_former, addresses, ..Default::default() };
-    let call = async |node: baton_client::Node, request| node.customers().find(request).await;
-    Ok(connection.client().ask(request, call).await?.holders.pop().unwrap_or_default().customer_ids)
 }
