@@ -18,8 +18,9 @@ const DOCUMENTS: &str = "
  goal: {revenue: true, within: 7d}, holdout: {share: 0.001}, steps: [{id: done, exit: done}]}
 ";
 
-/// One event in so many is an order, and the one before it enters the journey.
-const EVENTS_PER_ORDER: i64 = 20;
+/// The number of events in each history, and how many of them are orders. The event before an order enters the journey.
+const HISTORIES: [(&str, i64, i64); 3] =
+    [("20_events", 20, 1), ("2000_events_1_order", 2_000, 1), ("2000_events_100_orders", 2_000, 100)];
 
 pub fn count() {
     let shop = ExampleShop::open_with(DOCUMENTS);
@@ -30,7 +31,8 @@ pub fn count() {
         assert!(!decision.history.is_empty(), "{:?}", decision.response);
         (customer.facts(&before, &decision, environment.library), decision_writes(customer, &decision))
     };
-    for events in [20, 2_000] {
+    for (name, events, orders) in HISTORIES {
+        let nth_event = |number| nth_event(number, events / orders);
         let id = CustomerId::new("ana").expect("it is short");
         let mut customer = Customer::new(id.clone());
         let mut rows = InMemoryRows::default();
@@ -39,16 +41,16 @@ pub fn count() {
             customer.evict_older_events();
         }
         let order = |mut customer: Customer| (decide(&mut customer, nth_event(events), time_of(events)), customer);
-        crate::case(&format!("order/after_{events}_events"), || customer.clone(), order);
+        crate::case(&format!("order/after_{name}"), || customer.clone(), order);
         let load = || load_customer_lazily(&rows, &id).ok().flatten().expect("the customer is stored");
-        crate::case(&format!("order/after_{events}_events_loaded"), || (), |()| order(load()));
+        crate::case(&format!("order/after_{name}_loaded"), || (), |()| order(load()));
     }
 }
 
-fn nth_event(number: i64) -> CustomerCommand {
-    let name = match number % EVENTS_PER_ORDER {
+fn nth_event(number: i64, events_per_order: i64) -> CustomerCommand {
+    let name = match number % events_per_order {
         0 => "Bought",
-        rest if rest == EVENTS_PER_ORDER - 1 => "Offered",
+        rest if rest == events_per_order - 1 => "Offered",
         _ => "Browsed",
     };
     event(&format!("e{number}"), EventKind::Track, name, &json!({"order": number, "total": 19.9}))

@@ -65,16 +65,20 @@ pub(crate) struct StandingChange {
 impl ConversionLog {
     /// Returns the conversions whose stored results are outdated, by position and with their new results.
     pub(crate) fn outdated(&self) -> Vec<(usize, Conversion)> {
-        let mut converted = BTreeSet::new();
+        // Enrolments mostly convert in the order of their ids, which a sorted list handles faster than a tree.
+        let mut converted = Vec::with_capacity(self.conversions.len());
+        let mut is_first = |id| {
+            let is_last = converted.last().is_none_or(|last| *last < id);
+            let position = if is_last { Some(converted.len()) } else { converted.binary_search(&id).err() };
+            position.map(|position| converted.insert(position, id)).is_some()
+        };
         let mut roles = Vec::new();
         let mut outdated = Vec::new();
         for ((position, stored), refunded) in self.conversions.iter().enumerate().zip(self.refunded()) {
             roles.clear();
             roles.extend(stored.goals.iter().map(|goal| match goal {
                 _ if stored.is_repeated => GoalRole::Uncounted,
-                ReachedGoal { may_be_first: true, enrolled, .. } if converted.insert(enrolled.enrolment) => {
-                    GoalRole::First
-                }
+                ReachedGoal { may_be_first: true, enrolled, .. } if is_first(enrolled.enrolment) => GoalRole::First,
                 ReachedGoal { is_revenue: true, .. } => GoalRole::Further,
                 _ => GoalRole::Uncounted,
             }));

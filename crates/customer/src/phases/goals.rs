@@ -1,8 +1,7 @@
 //! Finds the enrolments whose goal an event or a delivery report reaches. It counts by the time at which it occurred,
 //! so the window of an ended enrolment is kept for as long as a late event can arrive.
 
-use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
@@ -27,7 +26,9 @@ use crate::state::experiments::CONTEXTS_WEIGHT_MAX;
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check;
-use crate::{ConversionValue, Enrolment, Enrolments, EventStamp, GoalRole, Observation, OpenGoal, ReachedGoal};
+use crate::{
+    Conversion, ConversionValue, Enrolment, Enrolments, EventStamp, GoalRole, Observation, OpenGoal, ReachedGoal,
+};
 
 /// The largest value of one conversion or observation. The sum of the squares of such values stays finite.
 const AMOUNT_MAX: f64 = 1e15;
@@ -165,10 +166,6 @@ struct GoalWindow {
     is_reached: bool,
 }
 
-/// For each enrolment, the earliest conversion that can be its first, and whether that is repeated. It is computed when
-/// a signal first needs it.
-type FirstConversions = OnceCell<BTreeMap<EnrolmentId, (EventStamp, bool)>>;
-
 /// Whether any enrolment or experiment may still convert.
 pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enrolments) -> bool {
     !live.is_empty()
@@ -180,26 +177,20 @@ pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enr
 /// Returns the goals that a signal reaches, except those for which the log has it already. Each comes with whether the
 /// signal is the earliest conversion of its enrolment.
 pub(super) fn reached_by(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<(ReachedGoal, bool)> {
-    let firsts = &FirstConversions::new();
     let live = match signal.cause {
         GoalCause::Event(_) => in_priority_order(turn),
         GoalCause::Statuses(send, _) => vec![send.enrolment],
     };
-    let mut reached: Vec<_> = live.into_iter().filter_map(|id| check_live(turn, id, signal, firsts)).collect();
+    let mut reached: Vec<_> = live.into_iter().filter_map(|id| check_live(turn, id, signal)).collect();
     let ended = turn.state.enrolments.open_goals.iter().filter(|ended| signal.at <= ended.until);
     let has_begun = |ended: &&OpenGoal| ended.since.is_none_or(|since| since.as_second() <= signal.at.as_second());
     for ended in ended.filter(has_begun).cloned().collect::<Vec<_>>() {
-        reached.extend(check_ended(turn, &ended, signal, firsts));
+        reached.extend(check_ended(turn, &ended, signal));
     }
     reached
 }
 
-fn check_live(
-    turn: &mut Turn<'_>,
-    id: EnrolmentId,
-    signal: GoalSignal<'_>,
-    firsts: &FirstConversions,
-) -> Option<(ReachedGoal, bool)> {
+fn check_live(turn: &mut Turn<'_>, id: EnrolmentId, signal: GoalSignal<'_>) -> Option<(ReachedGoal, bool)> {
     let enrolment = turn.enrolment(id)?;
     let journey = turn.journey_of(enrolment)?;
     let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
@@ -211,17 +202,12 @@ fn check_live(
     };
     let key = enrolment.key.clone();
     let view = EvaluationView::for_enrolment(&journey, id);
-    let reached = reach(turn, window, GoalWatcher { view, enrolment: Some(id), key: key.as_ref() }, signal, firsts)?;
+    let reached = reach(turn, window, GoalWatcher { view, enrolment: Some(id), key: key.as_ref() }, signal)?;
     turn.enrolment_mut(id)?.goal_reached = true;
     Some(reached)
 }
 
-fn check_ended(
-    turn: &mut Turn<'_>,
-    ended: &OpenGoal,
-    signal: GoalSignal<'_>,
-    firsts: &FirstConversions,
-) -> Option<(ReachedGoal, bool)> {
+fn check_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: GoalSignal<'_>) -> Option<(ReachedGoal, bool)> {
     let journey = turn.environment.library.version(ended.version)?.journeys.get(&ended.journey)?;
     let goal = journey.goal.as_ref().filter(|goal| concerns(turn, goal, signal))?;
     let window = GoalWindow {
@@ -232,7 +218,7 @@ fn check_ended(
     };
     let view = EvaluationView { journey: Some(journey), context: ended.context.as_ref(), ..EvaluationView::default() };
     let watcher = GoalWatcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() };
-    let reached = reach(turn, window, watcher, signal, firsts)?;
+    let reached = reach(turn, window, watcher, signal)?;
     let stays_open = goal.revenue.is_some() || counts_late(turn, goal);
     if !ended.is_reached {
         Arc::make_mut(&mut turn.state.enrolments).open_goals.retain_mut(|open| {
@@ -249,7 +235,6 @@ fn reach(
     window: GoalWindow,
     watcher: GoalWatcher<'_>,
     signal: GoalSignal<'_>,
-    firsts: &FirstConversions,
 ) -> Option<(ReachedGoal, bool)> {
     let GoalWindow { enrolled, since, until, is_reached } = window;
     let id = enrolled.enrolment;
@@ -261,10 +246,9 @@ fn reach(
     {
         return None;
     }
-    let all_firsts = || log.firsts().into_iter().map(|(id, first)| (id, (first.event, first.is_repeated))).collect();
-    let first = is_reached.then(|| firsts.get_or_init(all_firsts).get(&id)).flatten();
+    let first = is_reached.then(|| log.first_for(id, since)).flatten();
     let may_be_first = !is_reached || first.is_some() || signal.is_recalled();
-    let precedes = |&(first, is_repeated): &(EventStamp, bool)| is_repeated || signal.stamp().place() < first.place();
+    let precedes = |first: &Conversion| first.is_repeated || signal.stamp().place() < first.event.place();
     let is_earliest = may_be_first && first.is_none_or(precedes);
     if !is_earliest && watcher.view.journey?.revenue().is_none() {
         return None;
@@ -318,9 +302,9 @@ pub(crate) fn watch_after_exit(turn: &mut Turn<'_>, ended: &Enrolment, reached: 
     let Some(journey) = turn.journey_of(ended) else { return };
     let Some(goal) = &journey.goal else { return };
     let counts_late = counts_late(turn, goal);
-    let can_be_preceded =
-        || counts_late && turn.state.enrolments.analytics.conversions.firsts().contains_key(&ended.id);
     let since = first_instant(ended);
+    let log = &turn.state.enrolments.analytics.conversions;
+    let can_be_preceded = || counts_late && log.first_for(ended.id, since).is_some();
     let until = last_instant(turn, &journey, goal, ended.entered_at).or(counts_late.then(|| just_before(turn.at)));
     let Some(until) = until.filter(|until| since <= *until) else { return };
     if is_reached && goal.revenue.is_none() && !can_be_preceded() {

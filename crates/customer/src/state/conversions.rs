@@ -4,7 +4,6 @@
 //! Whether an event reaches a goal, and what it is worth there, is evaluated once, under the documents that accepted
 //! the event. Everything that depends on other events is derived, and stored as it was last counted.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::decision::EnrolmentRef;
@@ -211,15 +210,11 @@ impl ConversionLog {
         self.conversions.iter().position(|known| !known.is_repeated && known.order.is_some_and(|it| it.key == key))
     }
 
-    /// Returns, for each enrolment, the earliest conversion that can be its first.
-    pub(crate) fn firsts(&self) -> BTreeMap<EnrolmentId, &Conversion> {
-        let mut firsts = BTreeMap::new();
-        for conversion in &self.conversions {
-            for goal in conversion.goals.iter().filter(|goal| goal.may_be_first) {
-                firsts.entry(goal.enrolled.enrolment).or_insert(&**conversion);
-            }
-        }
-        firsts
+    /// Returns the earliest conversion that can be the first of an enrolment, whose window begins at `since`.
+    pub(crate) fn first_for(&self, enrolment: EnrolmentId, since: Timestamp) -> Option<&Conversion> {
+        let earlier = self.conversions.partition_point(|known| known.event.at.as_second() < since.as_second());
+        let may_be_first = |goal: &ReachedGoal| goal.may_be_first && goal.enrolled.enrolment == enrolment;
+        self.conversions[earlier..].iter().map(|known| &**known).find(|known| known.goals.iter().any(may_be_first))
     }
 
     /// Adds the log of a merged customer. Of two orders with the same key, the one that arrived first counts.

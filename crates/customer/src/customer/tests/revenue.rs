@@ -339,7 +339,8 @@ fn an_order_and_an_entry_event_with_one_timestamp_count_in_either_order() {
             buyer.apply(CustomerCommand::Ingest(Box::new(event)));
         }
         let log = &buyer.fixture.customer.sections().enrolments.analytics.conversions;
-        assert_eq!(log.firsts().len(), 1, "{names:?}");
+        let goals = log.conversions.iter().flat_map(|conversion| &conversion.goals);
+        assert_eq!(goals.filter(|goal| goal.role == crate::GoalRole::First).count(), 1, "{names:?}");
     }
 }
 
