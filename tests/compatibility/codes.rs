@@ -53,5 +53,10 @@ fn a_large_pool_is_deleted_and_then_forgotten_in_several_batches() {
     while let Some(pool) = codes::pools(&*rows).unwrap().pop() {
         rows.write(&pool.forget(&*rows).unwrap()).unwrap();
     }
-    assert_eq!(rows.range(KeyRange::prefix(Vec::new())).count(), 0);
+    assert_eq!(rows.range(KeyRange::prefix(Vec::new())).count(), 1_500, "only the hashes of given codes remain");
+
+    let again: Vec<_> = all.iter().map(|code| code.to_lowercase()).collect();
+    rows.write(&spring(&*rows).add(&*rows, &again).unwrap()).unwrap();
+    assert_eq!(spring(&*rows).record.uploaded, 2_500);
+    assert_eq!(codes::give(&*rows, &claims(&[9_000])).unwrap().0, [Some("tea-1500".to_owned())]);
 }

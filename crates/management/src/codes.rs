@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use baton_control::system::audit::AuditedCall;
 use baton_model::codes::{CODES_MAX, parse_code};
+use baton_model::format::DataFormat;
 use baton_model::text_id::PoolId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -66,6 +67,7 @@ impl CodeService {
         let mut writer = system.writer().await.map_err(ClusterError::unavailable)?;
         let mut forgotten_pools = Vec::new();
         while let Some(deleted) = pool_to_forget(self.pools().await?, &id, new_codes.len() as u64)? {
+            system.check_format(DataFormat::SPENT_CODES)?;
             forgotten_pools.push(deleted.record.id.to_string());
             forgotten_pools.dedup();
             let writes =

@@ -20,6 +20,11 @@ pub enum InvalidCode {
     Space,
 }
 
+/// Returns the hash by which a code is recognised in any letter case. It is stored, so it must never change.
+pub fn code_hash(code: &str) -> u64 {
+    xxhash_rust::xxh3::xxh3_64(code.to_uppercase().as_bytes())
+}
+
 /// Returns a code without the spaces around it.
 pub fn parse_code(text: &str) -> Result<&str, InvalidCode> {
     let code = text.trim();

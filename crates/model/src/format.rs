@@ -69,6 +69,10 @@ impl DataFormat {
     pub const FORMER_ZONES: Self = Self(11);
     /// Statistics count the messages in which a machine has followed a link.
     pub const MACHINE_CLICKS: Self = Self(11);
+    /// The codes that a deleted pool has given out are kept as hashes.
+    pub const SPENT_CODES: Self = Self(11);
+    /// An HTML email needs no `text`, a text block can have any characters, and a journey's `why` has translations.
+    pub const PASTED_EMAILS: Self = Self(11);
     /// A join token can expire.
     pub const EXPIRING_JOIN_TOKENS: Self = Self(11);
     /// A restore records the archives that it replaces, and their addresses are in the rounds of its own.

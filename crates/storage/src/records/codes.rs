@@ -9,10 +9,12 @@
 //! | 0x7c, 2, pool, number | The code |
 //! | 0x7c, 3, pool, enrolment | The code that the enrolment has |
 //! | 0x7c, 4, code in upper case | The pool that has the code. Many shops ignore letter case |
+//! | 0x7c, 5, hash of the code | `true`: a pool that is gone may have given the code out |
 //! | 0x7d, pool | The cursor |
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::codes::code_hash;
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::PoolId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -29,6 +31,7 @@ const POOL: u8 = 1;
 const NUMBERED: u8 = 2;
 const HELD: u8 = 3;
 const KNOWN: u8 = 4;
+const SPENT: u8 = 5;
 
 /// The most codes that one batch removes, so that it stays small.
 const REMOVED_MAX: usize = 1_000;
@@ -106,13 +109,14 @@ impl CodePool {
         self.next - self.record.given
     }
 
-    /// Adds those `codes` that no pool has, and returns the writes.
+    /// Adds those `codes` that no pool has or has given out, and returns the writes.
     pub fn add(&mut self, records: &dyn Records, codes: &[String]) -> Result<Vec<RowWrite>, ReadRowError> {
         let mut added = BTreeSet::new();
         let mut writes = Vec::new();
         for code in codes {
             let known_key = known_key(code);
-            if records.get(&known_key)?.is_none() && added.insert(known_key.clone()) {
+            let is_new = records.get(&known_key)?.is_none() && records.get(&spent_key(code))?.is_none();
+            if is_new && added.insert(known_key.clone()) {
                 writes.push(write(known_key, &self.record.id));
                 writes.push(write(self.numbered_key(self.record.uploaded), code));
                 self.record.uploaded += 1;
@@ -132,7 +136,7 @@ impl CodePool {
         Ok(writes)
     }
 
-    /// Returns the writes that remove some rows of a deleted pool. Repeat it until the pool is gone.
+    /// Returns the writes that replace some codes of a deleted pool by their hashes. Repeat it until the pool is gone.
     pub fn forget(mut self, records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError> {
         let id = self.record.id.clone();
         let held = records.range(KeyRange::prefix(key_of(HELD, &id, &[]))).take(REMOVED_MAX);
@@ -155,7 +159,10 @@ impl CodePool {
     fn remove_newest(&mut self, records: &dyn Records, first: u64) -> Result<Vec<RowWrite>, ReadRowError> {
         let mut writes = Vec::new();
         for number in (first..self.record.uploaded).rev().take(REMOVED_MAX) {
-            writes.extend(self.code(records, number)?.map(|code| deletion(known_key(&code))));
+            if let Some(code) = self.code(records, number)? {
+                writes.push(deletion(known_key(&code)));
+                writes.extend((number < self.next).then(|| write(spent_key(&code), &true)));
+            }
             writes.push(deletion(self.numbered_key(number)));
             self.record.uploaded = number;
         }
@@ -197,6 +204,10 @@ fn key_of(part: u8, pool: &PoolId, rest: &[u8]) -> Vec<u8> {
 
 fn known_key(code: &str) -> Vec<u8> {
     [&key::prefix(RowKind::Code), &[KNOWN][..], code.to_uppercase().as_bytes()].concat()
+}
+
+fn spent_key(code: &str) -> Vec<u8> {
+    [&key::prefix(RowKind::Code), &[SPENT][..], &code_hash(code).to_be_bytes()].concat()
 }
 
 fn cursor_key(pool: &PoolId) -> Vec<u8> {
