@@ -25,7 +25,7 @@ request:
       - {$when: unsubscribe_url != null, Name: List-Unsubscribe-Post, Value: List-Unsubscribe=One-Click}
       - {$each: extras.headers, Name: "{{ entry.name }}", Value: "{{ entry.value }}"}
     Attachments:
-      - {$each: extras.attachments, Name: "{{ entry.name }}", ContentType: "{{ entry.type }}", Content: "{{ entry.base64 }}"}
+      - {$each: extras.attachments, Name: "{{ entry.name }}", ContentType: "{{ entry.content_type }}", Content: "{{ entry.base64 }}"}
     Metadata:
       baton: "{{ ref_parts[0] }}"
       baton2: "{{ ref_parts[1] }}"

@@ -24,7 +24,7 @@ request:
       List-Unsubscribe-Post: "{{ unsubscribe_url == null ? null : 'List-Unsubscribe=One-Click' }}"
       $name: "{{ extras.headers }}"
     attachments:
-      - {$each: extras.attachments, filename: "{{ entry.name }}", content: "{{ entry.base64 }}"}
+      - {$each: extras.attachments, filename: "{{ entry.name }}", content_type: "{{ entry.content_type }}", content: "{{ entry.base64 }}"}
     tags:
       - {$when: size(ref_parts) > 0, name: baton, value: "{{ ref_parts[0] }}"}
       - {$when: size(ref_parts) > 1, name: baton2, value: "{{ ref_parts[1] }}"}

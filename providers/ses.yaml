@@ -26,7 +26,7 @@ request:
         Attachments:
           - $each: extras.attachments
             FileName: "{{ entry.name }}"
-            ContentType: "{{ entry.type }}"
+            ContentType: "{{ entry.content_type }}"
             RawContent: "{{ entry.base64 }}"
             ContentDisposition: ATTACHMENT
             # The default is 7 bits, which damages binary files.

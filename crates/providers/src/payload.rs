@@ -78,18 +78,36 @@ fn with_extras(extras: &EmailExtras, mut email: Json) -> Json {
     email
 }
 
-/// `{name, type, base64}`.
+/// `{name, type, content_type, base64}`.
 pub(crate) fn attachment(file: &EmailAttachment) -> Value {
     let fields = [
         ("name", file.name.clone()),
         ("type", media_type(file).to_owned()),
+        ("content_type", content_type(file)),
         ("base64", BASE64_STANDARD.encode(&file.content)),
     ];
     Value::Map(fields.into_iter().map(|(name, text)| (name.to_owned(), Value::String(text))).collect())
 }
 
+/// Returns the media type with its parameters. An invitation must repeat its method there, and name its charset, or
+/// mail programs do not offer to answer it (RFC 6047, section 2.4).
+pub(crate) fn content_type(file: &EmailAttachment) -> String {
+    let mut content_type = media_type(file).to_owned();
+    if content_type == "text/calendar" {
+        content_type += if str::from_utf8(&file.content).is_ok() { "; charset=utf-8" } else { "" };
+        let mut lines =
+            file.content.split(|byte| *byte == b'\n').map(|line| line.trim_ascii_end().to_ascii_uppercase());
+        let method = lines.find_map(|line| String::from_utf8(line.strip_prefix(b"METHOD:")?.to_vec()).ok());
+        let is_token = |name: &String| {
+            (1..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        };
+        content_type.extend(method.filter(is_token).map(|method| format!("; method={method}")));
+    }
+    content_type
+}
+
 /// Derives the media type from the file name, because some providers drop an email in which the two disagree.
-pub(crate) fn media_type(file: &EmailAttachment) -> &'static str {
+fn media_type(file: &EmailAttachment) -> &'static str {
     mime_guess::from_path(&file.name).first_raw().unwrap_or("application/octet-stream")
 }
 
@@ -121,6 +139,23 @@ pub(crate) fn with_values(fields: &Fields) -> Fields {
 #[cfg(test)]
 mod tests {
     use baton_model::value::{Fields, Value};
+
+    #[test]
+    fn an_invitation_declares_its_charset_and_its_method() {
+        for (name, content, expected) in [
+            ("a.ics", "BEGIN:VCALENDAR\r\nmethod:Request\r\n", "text/calendar; charset=utf-8; method=REQUEST"),
+            ("a.ics", "BEGIN:VCALENDAR\nMETHOD:A; name=b\n", "text/calendar; charset=utf-8"),
+            ("a.txt", "METHOD:REQUEST", "text/plain"),
+        ] {
+            let file = super::EmailAttachment {
+                provider: String::new(),
+                url: String::new(),
+                name: name.to_owned(),
+                content: content.into(),
+            };
+            assert_eq!(super::content_type(&file), expected);
+        }
+    }
 
     #[test]
     fn a_whole_number_goes_out_with_the_same_digits() {

@@ -8,7 +8,7 @@ use reqwest::Request;
 use reqwest::header::CONTENT_TYPE;
 use ring::rand::{SystemRandom, generate};
 
-use crate::payload::{attachment, media_type};
+use crate::payload::{attachment, content_type};
 
 /// The fields of the variable `extras`. Fails if the recipe would leave a part of the email out.
 pub(super) fn variable(
@@ -47,7 +47,7 @@ pub(super) fn add_files(request: &mut Request, field: &str, files: &[EmailAttach
         add(&name, "", value.as_bytes());
     }
     for file in files {
-        add(field, &format!("; filename=\"{}\"\r\nContent-Type: {}", file.name, media_type(file)), &file.content);
+        add(field, &format!("; filename=\"{}\"\r\nContent-Type: {}", file.name, content_type(file)), &file.content);
     }
     body.extend(format!("--{boundary}--\r\n").bytes());
     request.headers_mut().insert(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}").parse().ok()?);

@@ -14,7 +14,7 @@ use lettre::message::header::{ContentDisposition, ContentTransferEncoding, Conte
 use lettre::message::{Mailbox, MessageBuilder, MultiPart, SinglePart};
 
 use super::html_body;
-use crate::payload::media_type;
+use crate::payload::content_type;
 
 /// The header with the send id.
 pub const HEADER_SEND_ID: &str = "X-Baton-Send-Id";
@@ -135,7 +135,7 @@ fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Resul
 /// Encodes an attachment, always in base64, because other encodings let relays change line endings.
 fn attachment_part(file: &EmailAttachment) -> SinglePart {
     SinglePart::builder()
-        .header(ContentType::parse(media_type(file)).unwrap_or(ContentType::TEXT_PLAIN))
+        .header(ContentType::parse(&content_type(file)).unwrap_or(ContentType::TEXT_PLAIN))
         .header(ContentDisposition::attachment(&file.name))
         .header(ContentTransferEncoding::Base64)
         .body(file.content.to_vec())
