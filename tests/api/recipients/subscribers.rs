@@ -307,7 +307,8 @@ async fn an_import_with_ids_is_compared_with_the_subscriber_whom_it_merges() {
         import("shop.csv", "7001", json!({"tags": ["coffee"], "phone": "+12025550199", "email_verified": true})).await;
     assert_eq!([&result["change"], &result["customer_id"]], ["CONTACT_CHANGE_UPDATED", "7001"]);
     shop.until_merged("ada@example.org", "7001").await;
-    shop.operator.run("suppression undo shop.csv --reason wrong").await;
+    let undone = shop.operator.try_run("suppression undo shop.csv --reason wrong").await;
+    assert!(undone.unwrap_err().contains("nothing is from the import"));
     let merged = shop.call("Customer/Get", &json!({"customer_id": "7001"})).await;
     assert_eq!(
         merged["traits"],

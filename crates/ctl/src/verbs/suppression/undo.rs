@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::OperatorArgs;
 use crate::verbs::paging::Pages;
-use crate::{CliError, ClusterConnection, CommandOutput};
+use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// Undo an import.
 #[derive(Debug, clap::Args)]
@@ -28,7 +28,7 @@ impl SuppressionUndoArgs {
         // First, so that nobody has the consent without the opt-out.
         let revoked = if self.keep_consent { 0 } else { self.revoke_consent(connection).await? };
         let request = pb::UndoSuppressionImportRequest {
-            name: self.name,
+            name: self.name.clone(),
             by: self.by.by,
             reason: self.reason,
             ..Default::default()
@@ -40,11 +40,12 @@ impl SuppressionUndoArgs {
             removed += page.removed;
             kept += page.kept;
         }
-        let mut text = if removed + kept == 0 && revoked == 0 {
-            "no entry is from this import: `baton cluster audit` shows the full name, with its checksum".to_owned()
-        } else {
-            format!("{removed} removed, {kept} kept because another statement or import has touched them")
-        };
+        if removed + kept == 0 && revoked == 0 {
+            let message = format!("nothing is from the import `{}`, so nothing was undone", self.name);
+            let advice = "use the full name with its checksum, as `baton cluster audit` shows it";
+            return Err(CliError::new(CliExit::NotFound, message, advice));
+        }
+        let mut text = format!("{removed} removed, {kept} kept because another statement or import has touched them");
         let mut value = json!({"removed": removed, "kept": kept});
         if revoked > 0 {
             value["consent_removed"] = revoked.into();
