@@ -8,7 +8,6 @@ use std::process::Output;
 
 use baton_wire::json::from_pb;
 use serde_json::Value;
-use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 
 use crate::harness::{IngressFixture, NodeProcess, eventually, read_timeline};
@@ -185,7 +184,7 @@ async fn assert_imported_once(node: &NodeProcess) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ids_that_look_like_mistakes_get_a_warning() {
+async fn ids_that_look_like_mistakes_are_refused_or_get_a_warning() {
     let shop = IngressFixture::start(1, "").await;
     let directory = tempfile::tempdir().unwrap();
     let rows = directory.path().join("rows.csv");
@@ -193,10 +192,11 @@ async fn ids_that_look_like_mistakes_get_a_warning() {
     std::fs::write(&rows, "id,total\n7001.0,12.0\n").unwrap();
     let import =
         format!("event import {} --map customer_id=id --map properties.total=total --set name=Seen", rows.display());
-    let output = shop.operator.run(&import).await;
-    assert!(output.contains("(line 2: `7001.0`): add --integer-ids") && !output.contains("12.0"), "{output}");
-    assert!(!shop.operator.run(&format!("{import} --integer-ids")).await.contains("warning"));
-    assert_eq!((shop.events("7001.0").await.len(), shop.events("7001").await.len()), (1, 1));
+    let output = shop.operator.try_run(&import).await.unwrap_err();
+    assert!(output.contains("line 2: `7001.0`") && output.contains("--integer-ids"), "{output}");
+    shop.operator.run(&format!("{import} --integer-ids")).await;
+    assert_eq!(shop.events("7001").await.len(), 1);
+    assert!(shop.operator.try_run("customer get 7001.0").await.is_err());
 
     std::fs::write(&topic, "kind: Topic\nid: “offers”\ndefault: subscribed\n").unwrap();
     for verb in ["validate", "apply"] {
@@ -217,33 +217,14 @@ async fn an_import_that_is_repeated_with_integer_ids_doubles_and_skips_nothing()
         format!("event import {} {columns} --set name={field} --resume {}-{field}", rows.display(), note.display())
     };
     for field in ["message_id", "properties.order_id"] {
-        let output = shop.operator.run(&import(field)).await;
-        assert!(
-            output.contains("`5001.0`") && output.contains("`7004.000000`") && !output.contains("`paid`"),
-            "{output}"
-        );
+        // With `:text`, the fractions stay, as they did in release 0.4.0.
+        shop.operator.run(&import(field).replace("=user", "=user:text").replace("=order", "=order:text")).await;
         let output = shop.operator.run(&format!("{} --integer-ids", import(field))).await;
         assert!(output.ends_with("1 accepted, 2 duplicates, 0 rejected, 0 unreadable, 0 unanswered"), "{output}");
     }
     assert_eq!((shop.events("ada").await.len(), shop.events("7004").await.len()), (4, 2));
     let output = shop.operator.run(&format!("{} --integer-ids --preview", import("properties.order_id"))).await;
     assert!(output.contains("5001 · 5002") && output.contains("12.00 · 12.00"), "{output}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn float_ids_get_a_warning_before_anything_is_sent() {
-    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let rows = directory.path().join("rows.jsonl");
-    std::fs::write(&rows, r#"{"userId": "7002.0", "event": "Seen"}"#).unwrap();
-    let mut command = Command::new(tests::binary::baton());
-    command
-        .args(["event", "import"])
-        .arg(&rows)
-        .env("BATON_ENDPOINT", format!("http://{}", silent.local_addr().unwrap()));
-    let mut import = command.stderr(std::process::Stdio::piped()).kill_on_drop(true).spawn().unwrap();
-    let first = BufReader::new(import.stderr.take().unwrap()).lines().next_line().await.unwrap().unwrap();
-    assert!(first.starts_with("warning: column `userId` has IDs that are written as floats"), "{first}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -257,12 +238,13 @@ async fn float_ids_are_found_in_nested_json_catalogs_and_suppressions() {
     };
     let rows =
         file("a.jsonl", r#"{"userId": "7.0", "event": "Seen", "properties": {"ticket_id": "55.0", "v": "1.0"}}"#);
+    assert!(shop.operator.try_run(&format!("event import {rows}")).await.unwrap_err().contains("--integer-ids"));
     shop.operator.run(&format!("event import {rows} --integer-ids")).await;
     assert_eq!(shop.events("7").await[0]["properties"], serde_json::json!({"ticket_id": "55", "v": "1.0"}));
 
     shop.operator.apply("{kind: Catalog, id: products}").await;
     let upload = format!("catalog upload products {}", file("items.csv", "id,name\n7001.0,Hat\n"));
-    assert!(shop.operator.run(&upload).await.contains("line 2: warning: `7001.0` is written as a float"));
+    assert!(shop.operator.try_run(&upload).await.unwrap_err().contains("line 2: `7001.0`"));
     assert!(!shop.operator.run(&format!("{upload} --integer-ids")).await.contains("warning"));
 
     let import = format!("suppression import {}", file("stops.csv", "phone,cause\n+4915112345670.0,stop\n"));

@@ -8,6 +8,7 @@ mod contacts;
 mod repeated_imports;
 mod sign_up;
 mod suppressions;
+mod uploads;
 
 use baton_providers::file::read;
 use serde_json::Value;

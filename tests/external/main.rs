@@ -23,6 +23,7 @@ mod released_arms;
 mod released_binary;
 mod released_export;
 mod released_histories;
+mod released_imports;
 mod released_in_format_9;
 mod released_nodes;
 mod released_permissions;
@@ -137,6 +138,9 @@ const CASES: &[Case] = &[
     ("last_release::rolling_upgrade_from_the_release", || Box::pin(released_nodes::rolling_upgrade_from_the_release())),
     ("last_release::a_secured_cluster_upgrades", || Box::pin(released_nodes::rolling_upgrade_of_a_secured_cluster())),
     ("last_release::stored_opt_outs_protect_addresses", || Box::pin(released_permissions::they_protect_recipients())),
+    ("last_release::an_import_of_the_release_is_recognised", || {
+        Box::pin(released_imports::their_events_are_duplicates())
+    }),
     ("last_release::only_proven_claims_are_merged", || Box::pin(released_permissions::merging_begins())),
     ("last_release::a_release_assigns_the_same_arms", || Box::pin(released_arms::they_are_the_same())),
     ("last_release::a_node_refuses_to_run_beside_nodes_of_format_9", || {

@@ -96,7 +96,7 @@ impl ContactService {
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut matches = Vec::new();
         for (index, contact) in std::mem::take(&mut request.contacts).into_iter().enumerate() {
-            match ParsedContact::parse(&contact, &self.0.list) {
+            match ParsedContact::parse(&contact, &request, &self.0.list) {
                 Ok(parsed) => matches.push(ContactMatch {
                     index,
                     contact,

@@ -61,11 +61,6 @@ impl ImportProgressBar {
         let _ = writeln!(std::io::stderr(), "{}{part}", counted(rows, "row"));
     }
 
-    /// Warns at once, while the import can still be interrupted. The final output repeats the warning.
-    pub(crate) fn warn(&self, warning: &str) {
-        let _ = self.bar.suspend(|| writeln!(std::io::stderr(), "warning: {warning}"));
-    }
-
     pub(crate) fn finish(&self) {
         self.bar.finish_and_clear();
     }

@@ -10,6 +10,7 @@ mod catalog;
 mod cert;
 pub(crate) mod cluster;
 mod code;
+mod columns;
 pub(crate) mod console;
 mod context;
 mod conversation;

@@ -19,9 +19,10 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::Value;
 
-pub(super) use blank::{is_non_text_null_marker, is_null_marker, trimmed, unwrap_cell};
+pub(super) use blank::{guarded_digits, is_non_text_null_marker, is_null_marker, text, trimmed, unwrap_cell};
 pub use date::DayOrder;
 pub use evidence::ColumnEvidence;
+pub(crate) use money::currency;
 pub use number::DecimalSign;
 use number::NumberError;
 use time::CellTimeError;
@@ -78,10 +79,15 @@ pub enum CellError {
         fault: String,
     },
     /// An id or a phone number has a fraction of zero.
-    #[error("`{text}` is written as a float: add --integer-ids to read it without the fraction")]
+    #[error(
+        "`{text}` in column `{column}` is written as a float: export the column as text, or add --integer-ids to read \
+         it without the fraction"
+    )]
     FloatId {
         /// The cell.
         text: String,
+        /// The name of its column.
+        column: String,
     },
     /// An id has lost characters, so that different ids could be equal.
     #[error("the ID `{id}` has undecodable characters: pass the correct `--encoding`, or export the file as UTF-8")]
@@ -92,6 +98,17 @@ pub enum CellError {
 }
 
 impl CellType {
+    /// Returns the name of a type that can be inferred.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Number(_) => "number",
+            Self::Bool => "bool",
+            Self::Date(_) => "date",
+            Self::Time(_) | Self::EventTime(_) => "time",
+            Self::Json | Self::Text | Self::Verbatim | Self::Id | Self::Email => "text",
+        }
+    }
+
     /// Parses a cell. Returns `None` if it is empty.
     pub(super) fn read(self, cell: &Value, column: &ColumnContext<'_>) -> Result<Option<Value>, CellError> {
         if cell.is_null() {

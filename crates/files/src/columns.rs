@@ -1,19 +1,20 @@
 //! Reads all columns of a file, for imports that find out what they mean.
 
 use std::io;
-use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::cell::email;
+use crate::address_list::{self, is_address};
 use crate::input::ByteSource;
+use crate::names::field_for;
 use crate::row::RowData;
+use crate::workbook::Workbook;
 use crate::{
     ColumnMapping, FileImport, FileOptions, ImportOpenError, ImportOptions, ImportRowError, InputFile, RowFormat,
 };
 
 /// A file with more columns is refused. A profile would have no room for them.
-const COLUMNS_MAX: usize = 500;
+pub(crate) const COLUMNS_MAX: usize = 500;
 
 /// A row with a cell for each column.
 #[derive(Debug, Clone, Default)]
@@ -43,13 +44,17 @@ impl FileImport {
         hints: &[&str],
     ) -> Result<Self, ImportOpenError> {
         let source = ByteSource::from_file(file, options.encoding)?;
-        let mut import = Self::from_source(source, ImportOptions { file: options, ..ImportOptions::default() }, hints)?;
-        let header = match &mut import.table {
-            RowFormat::Json => None,
-            RowFormat::Csv(table) => Some(Arc::make_mut(&mut table.header)),
-            RowFormat::Workbook(workbook) => Some(Arc::make_mut(&mut workbook.header)),
+        let options = ImportOptions { file: options, ..ImportOptions::default() };
+        let mut import = match address_list::from_text(&source)? {
+            Some(list) => Self::new(source, RowFormat::Workbook(Workbook::from_list(list)), options),
+            None => Self::from_source(source, options, hints)?,
         };
-        let names = match header {
+        if let RowFormat::Workbook(sheet) = &mut import.table
+            && let Some(list) = address_list::from_lines(sheet.lines()).filter(|_| sheet.header.line > 0)
+        {
+            *sheet = Workbook::from_list(list);
+        }
+        let names = match import.header_mut() {
             Some(header) => {
                 if header.names.iter().any(|name| is_address(name)) {
                     header.line = 0;
@@ -67,18 +72,14 @@ impl FileImport {
         if names.len() > COLUMNS_MAX {
             return Err(ImportOpenError::Refused(format!("the file has more than {COLUMNS_MAX} columns")));
         }
-        import.options.columns = names.iter().map(|name| ColumnMapping::for_column(String::new(), name)).collect();
+        import.options.columns = names.iter().map(|name| ColumnMapping::for_column(field_for(name), name)).collect();
         Ok(import)
     }
 
     pub(crate) fn all_cells(&self) -> io::Result<impl Iterator<Item = Result<RowCells, ImportRowError>>> {
         Ok(self.rows(self.source.bytes()?)?.map(|row| {
             let row = row?;
-            let values = match row.data {
-                RowData::Cells(cells) => cells,
-                RowData::Object(object) => self.cells(&object),
-            };
-            Ok(RowCells { line: row.line, values, problem: None })
+            Ok(RowCells { line: row.line, values: self.mapped_cells(row.data), problem: None })
         }))
     }
 
@@ -94,9 +95,4 @@ impl FileImport {
         }
         Ok(names)
     }
-}
-
-/// Whether a cell is an email address or an international phone number, and so no header.
-fn is_address(cell: &str) -> bool {
-    email::parse(cell).is_some() || (cell.starts_with('+') && !cell.contains(char::is_alphabetic) && cell.len() > 6)
 }

@@ -10,6 +10,7 @@ mod field;
 mod file;
 mod import;
 mod permission;
+mod preferences;
 mod report;
 mod row;
 mod single;
@@ -17,7 +18,7 @@ mod suggestion;
 mod vendor;
 
 pub use field::{ContactField, ContactStatus, UnknownStatus};
-pub use file::{ColumnQuestion, ContactColumn, ContactFile, ContactSettings};
+pub use file::{ContactColumn, ContactFile, ContactSettings};
 pub use import::{ContactImport, ImportLimits};
 pub use permission::PermissionHint;
 pub use report::{ContactImportReport, RowOutcome, SkippedRows, SourceRow};

@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::message_ids::MessageIdGenerator;
 use super::progress::FilePosition;
 use super::warnings::DataWarnings;
-use super::{FileImport, ImportRowError, RawRow, Rows, ids};
+use super::{FileImport, ImportRowError, RawRow, RowData, Rows, ids};
 
 /// An event and its position in the file.
 #[derive(Debug, Clone, PartialEq)]
@@ -55,11 +55,6 @@ impl<'a> EventReader<'a> {
         self.warnings.into_messages()
     }
 
-    /// Returns only the warnings about ids such as `7001.0`, oldest first.
-    pub fn float_ids(&self) -> impl Iterator<Item = &str> {
-        self.warnings.floats()
-    }
-
     fn event(&mut self, mut row: RawRow) -> Result<ImportedEvent, ImportRowError> {
         let line = row.line;
         let bytes = row.bytes;
@@ -68,19 +63,44 @@ impl<'a> EventReader<'a> {
             let as_written = row.clone();
             ids::make_integers(&mut row.data, &options.columns).then_some(as_written)
         } else {
-            self.warnings.add_floats(&mut row, &options.columns);
+            ids::refuse_floats(&mut row.data, &options.columns).map_err(|error| ImportRowError::new(line, error))?;
             None
         };
-        let mut event = self.import.event(row)?;
-        self.message_ids.assign(&mut event);
+        let mut event = self.event_with_id(row)?;
         // An event that was imported without `--integer-ids` must still be recognised as a duplicate.
-        if let Some(mut former) = as_written.and_then(|row| self.import.event(row).ok()) {
+        if let Some(mut former) = as_written.and_then(|row| self.import.event(row, FileImport::read_as_written).ok()) {
             self.message_ids_as_written.assign(&mut former);
             if former.message_id != event.message_id {
                 event.former_message_id = former.message_id;
             }
         }
         Ok(ImportedEvent { line, bytes, event })
+    }
+
+    /// Converts a row. Its message id follows from the cells as they are written, because the inferred types depend on
+    /// the other rows, and a repeated import must give the same id.
+    fn event_with_id(&mut self, row: RawRow) -> Result<pb::Event, ImportRowError> {
+        let import = self.import;
+        let columns = &import.options.columns;
+        let may_be_guarded = match &row.data {
+            RowData::Cells(cells) => columns.iter().zip(cells).any(|(it, cell)| import.unguarded(it, cell).is_some()),
+            RowData::Object(_) => !columns.is_empty(),
+        };
+        let has_types = columns.iter().any(|mapping| mapping.inferred_type.is_some());
+        let copy = (may_be_guarded || has_types).then(|| row.clone());
+        let mut event = import.event(row, FileImport::read)?;
+        let copy = copy.filter(|_| may_be_guarded || event.message_id.is_empty());
+        let Some(mut as_written) = copy.and_then(|row| import.event(row, FileImport::read_as_written).ok()) else {
+            self.message_ids.assign(&mut event);
+            return Ok(event);
+        };
+        self.message_ids.assign(&mut as_written);
+        if event.message_id.is_empty() {
+            event.message_id = as_written.message_id;
+        } else if event.message_id != as_written.message_id {
+            event.former_message_id = as_written.message_id;
+        }
+        Ok(event)
     }
 }
 

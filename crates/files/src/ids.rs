@@ -6,15 +6,8 @@ use serde_json::Value;
 
 use super::CellError;
 use super::cell::trimmed;
+use super::names::is_id_field;
 use super::{ColumnMapping, RowData};
-
-/// Whether a field of that name holds ids or phone numbers: `id`, `order_id`, `userId`, `phone`.
-pub(super) fn is_id_field(name: &str) -> bool {
-    let lower = name.to_ascii_lowercase();
-    // Not `PAID`.
-    let has_suffix = name.strip_suffix("ID").is_some_and(|stem| !stem.ends_with(char::is_uppercase));
-    ["id", "userid", "phone"].contains(&lower.as_str()) || lower.ends_with("_id") || name.ends_with("Id") || has_suffix
-}
 
 /// `"7001"` for the text `"7001.0"`, and `7001` for the number `7001.0`.
 pub(super) fn integer(cell: &Value) -> Option<Value> {
@@ -34,11 +27,22 @@ pub(super) fn make_integers(data: &mut RowData, columns: &[ColumnMapping]) -> bo
     is_changed
 }
 
+/// Refuses a row with an id that is written as a float. A number is the same with and without its fraction.
+pub(super) fn refuse_floats(data: &mut RowData, columns: &[ColumnMapping]) -> Result<(), CellError> {
+    let mut first = None;
+    each_float(data, columns, &mut |name, cell, _| {
+        if let Some(text) = cell.as_str() {
+            first.get_or_insert_with(|| CellError::FloatId { text: trimmed(text).to_owned(), column: name.to_owned() });
+        }
+    });
+    first.map_or(Ok(()), Err)
+}
+
 /// A callback that gets the column or path of an id, its cell, and its [`integer`].
 type FloatVisitor<'a> = dyn FnMut(&str, &mut Value, Value) + 'a;
 
 /// Visits each id of a row that is written as a float, in JSON at any depth.
-pub(super) fn each_float(data: &mut RowData, columns: &[ColumnMapping], visit: &mut FloatVisitor<'_>) {
+fn each_float(data: &mut RowData, columns: &[ColumnMapping], visit: &mut FloatVisitor<'_>) {
     match data {
         RowData::Cells(cells) => {
             for (mapping, cell) in columns.iter().zip(cells) {

@@ -1,14 +1,17 @@
 //! Reads events, contacts and items from the exports of spreadsheets, shops, CRMs and warehouses. Each row is either
 //! converted, or refused with its line and advice.
 //!
-//! The bytes (`input`) are split into rows (`csv_table`, `workbook`, `json_rows`). The cells are parsed by their type
-//! (`cell`) into one JSON object, which becomes the event (`row_to_event`).
+//! The bytes (`input`) are split into rows (`csv_table`, `workbook`, `json_rows`). One reader gives the cells of every
+//! upload their types (`column_reader`). For an event, they form one JSON object (`row_to_event`).
 //!
 //! Every format leads to the same object, so an event means the same in all of them. Rows are streamed; only a workbook
 //! is loaded whole.
 
+mod address_list;
 mod cell;
 mod codes;
+mod column_reader;
+mod column_summary;
 mod columns;
 pub mod contacts;
 mod csv_records;
@@ -24,6 +27,7 @@ mod items;
 mod json_rows;
 mod mapping;
 mod message_ids;
+mod names;
 mod occurrences;
 mod preview;
 mod progress;
@@ -40,6 +44,7 @@ use std::sync::Arc;
 use cell::ColumnEvidence;
 pub use cell::{CellError, DayOrder};
 pub use codes::{CodeList, read_codes};
+pub use column_summary::{ColumnQuestion, ColumnSummary};
 use csv_table::CsvTable;
 pub use events::{EventReader, ImportedEvent};
 use file_format::FileFormat;
@@ -78,6 +83,9 @@ pub enum ImportOpenError {
     /// No column is mapped to the customer id.
     #[error("no column is mapped to the customer ID")]
     NoCustomer,
+    /// Some of these columns have a question, which the user must answer first.
+    #[error("a column is ambiguous")]
+    Ambiguous(Vec<ColumnSummary>),
     /// The format is unsupported, or the content does not match the options.
     #[error("{0}")]
     Refused(String),
@@ -90,6 +98,7 @@ pub struct FileImport {
     options: ImportOptions,
     /// The decimal sign and date order that each mapped column implies. Computed on first use.
     evidence: OnceCell<Vec<ColumnEvidence>>,
+    summaries: Vec<ColumnSummary>,
 }
 
 /// The detected format, with the state needed to read its rows.
@@ -110,7 +119,20 @@ impl FileImport {
             return Err(ImportOpenError::NoCustomer);
         }
         import.check()?;
-        Ok(import)
+        import.with_types()
+    }
+
+    /// Returns how each mapped column is understood.
+    pub fn columns(&self) -> &[ColumnSummary] {
+        &self.summaries
+    }
+
+    /// Infers the types of the columns, and refuses a file that leaves one ambiguous.
+    fn with_types(mut self) -> Result<Self, ImportOpenError> {
+        self.infer_types()?;
+        let is_ambiguous =
+            self.summaries.iter().filter_map(|column| column.question).any(|it| it != ColumnQuestion::PartlyNumbers);
+        if is_ambiguous { Err(ImportOpenError::Ambiguous(self.summaries)) } else { Ok(self) }
     }
 
     /// Opens a file, whether or not its rows can be events.
@@ -138,7 +160,11 @@ impl FileImport {
                 RowFormat::Workbook(workbook.map_err(ImportOpenError::Refused)?)
             }
         };
-        Ok(Self { source, table, options, evidence: OnceCell::new() })
+        Ok(Self::new(source, table, options))
+    }
+
+    fn new(source: ByteSource, table: RowFormat, options: ImportOptions) -> Self {
+        Self { source, table, options, evidence: OnceCell::new(), summaries: Vec::new() }
     }
 
     /// Reads the events from the start, which a stream allows only once. `wrap_reader` can observe the raw bytes.
@@ -166,6 +192,14 @@ impl FileImport {
             RowFormat::Json => None,
             RowFormat::Csv(table) => Some(&table.header),
             RowFormat::Workbook(workbook) => Some(&workbook.header),
+        }
+    }
+
+    fn header_mut(&mut self) -> Option<&mut header::TableHeader> {
+        match &mut self.table {
+            RowFormat::Json => None,
+            RowFormat::Csv(table) => Some(Arc::make_mut(&mut table.header)),
+            RowFormat::Workbook(workbook) => Some(Arc::make_mut(&mut workbook.header)),
         }
     }
 }

@@ -4,6 +4,7 @@ use baton_wire::segment;
 use serde_json::{Map, Value};
 
 use super::cell::{CellType, DayOrder, DecimalSign};
+use super::names::is_id_field;
 
 /// The fields that a column can be mapped to. Those that end in a dot are prefixes of nested fields.
 const FIELDS: [&str; 8] =
@@ -29,11 +30,13 @@ const CELL_TYPES: [(&str, CellType); 12] = [
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ColumnMapping {
     /// The path of the field, such as `traits`, `address`, `country`.
-    path: Vec<String>,
+    pub(super) path: Vec<String>,
     /// The column's header or a path in a JSON object. For `--set`, the value itself.
     pub source: String,
     /// The column's type, if the user specified one.
     pub(super) cell_type: Option<CellType>,
+    /// Otherwise, the type that most of its cells have.
+    pub(super) inferred_type: Option<CellType>,
 }
 
 /// Why a mapping is invalid.
@@ -70,7 +73,7 @@ impl std::str::FromStr for ColumnMapping {
             Some((source, Some(cell_type))) => (source, Some(cell_type)),
             _ => (source, None),
         };
-        Ok(Self { path, source: source.to_owned(), cell_type })
+        Ok(Self { path, source: source.to_owned(), cell_type, inferred_type: None })
     }
 }
 
@@ -86,12 +89,22 @@ impl ColumnMapping {
     /// Maps a column to a field of an item. The path starts with an empty name, so that it never matches an event
     /// field.
     pub(super) fn for_column(field: String, source: &str) -> Self {
-        Self { path: vec![String::new(), field], source: source.to_owned(), cell_type: None }
+        Self { path: vec![String::new(), field], source: source.to_owned(), cell_type: None, inferred_type: None }
     }
 
-    /// The column with the ids of items.
-    pub(super) fn for_id(source: &str) -> Self {
-        Self { cell_type: Some(CellType::Id), ..Self::for_column(String::new(), source) }
+    /// Maps a column of ids or codes, which are always text.
+    pub(super) fn for_id(field: &str, source: &str) -> Self {
+        Self { cell_type: Some(CellType::Id), ..Self::for_column(field.to_owned(), source) }
+    }
+
+    /// Whether the field can have a value of any type, unlike the id or the name of an event.
+    pub(super) fn is_free_field(&self) -> bool {
+        self.path.len() > 1
+    }
+
+    /// The last part of the field's path.
+    pub(super) fn field_name(&self) -> &str {
+        self.path.last().map_or("", String::as_str)
     }
 
     /// Whether the mapping sets the customer id.
@@ -101,8 +114,7 @@ impl ColumnMapping {
 
     /// Whether the column contains ids or phone numbers, by its type or, without one, by the field's name.
     pub(super) fn holds_ids(&self) -> bool {
-        let by_name = || self.path.last().is_some_and(|name| super::ids::is_id_field(name));
-        self.cell_type.map_or_else(by_name, |cell_type| cell_type == CellType::Id)
+        self.cell_type.map_or_else(|| is_id_field(self.field_name()), |cell_type| cell_type == CellType::Id)
     }
 
     /// Whether the mapping sets the event's timestamp.

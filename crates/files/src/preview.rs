@@ -10,7 +10,7 @@ use super::cell::trimmed;
 use super::header::TableHeader;
 use super::{
     ColumnMapping, CsvTable, FileImport, ImportOpenError, ImportOptions, ImportRowError, ImportedEvent, RawRow,
-    RowData, RowFormat, Rows, ids,
+    RowFormat, Rows, ids,
 };
 
 /// How many events, and how many values of each column, are shown.
@@ -58,11 +58,12 @@ impl ImportPreview {
     pub fn from_file(path: &Path, options: ImportOptions, problems_max: usize) -> Result<Self, ImportOpenError> {
         let import = FileImport::open_unchecked(path, options)?;
         import.check()?;
+        let import = import.with_types()?;
         let mut mappings = import.options.columns.iter().chain(&import.options.constants);
         let has_customers = matches!(import.table, RowFormat::Json) || mappings.any(ColumnMapping::is_customer_id);
         let mut preview = Self {
             format: import.format(),
-            columns: import.columns()?,
+            columns: import.preview_columns()?,
             events: Vec::new(),
             valid: 0,
             has_customers,
@@ -127,7 +128,7 @@ impl FileImport {
     }
 
     /// All columns with their first values.
-    fn columns(&self) -> Result<Vec<PreviewColumn>, ImportOpenError> {
+    fn preview_columns(&self) -> Result<Vec<PreviewColumn>, ImportOpenError> {
         let mappings = &self.options.columns;
         let names: Vec<String> = match self.header() {
             Some(header) => header.names.clone(),
@@ -135,11 +136,7 @@ impl FileImport {
         };
         let mut examples = vec![Vec::<Value>::new(); names.len()];
         for row in self.first_rows()? {
-            let cells = match row.data {
-                RowData::Cells(cells) => cells,
-                RowData::Object(object) => self.cells(&object),
-            };
-            for (examples, cell) in examples.iter_mut().zip(cells) {
+            for (examples, cell) in examples.iter_mut().zip(self.mapped_cells(row.data)) {
                 examples.push(cell);
             }
         }

@@ -17,6 +17,10 @@ const TIME_FIELDS: [&str; 4] = ["timestamp", "originaltimestamp", "sentat", "rec
 
 static UTC: TimeZone = TimeZone::UTC;
 
+/// [`FileImport::read`] or [`FileImport::read_as_written`].
+pub(super) type ReadCell =
+    fn(&FileImport, &ColumnMapping, &Value, &dyn Fn() -> ColumnEvidence) -> Result<Option<Value>, CellError>;
+
 impl FileImport {
     /// Checks for errors that would affect every row.
     pub(super) fn check(&self) -> Result<(), ImportOpenError> {
@@ -48,9 +52,9 @@ impl FileImport {
     }
 
     /// Converts a row to an event, without a message id if the row has none.
-    pub(super) fn event(&self, row: RawRow) -> Result<pb::Event, ImportRowError> {
+    pub(super) fn event(&self, row: RawRow, read: ReadCell) -> Result<pb::Event, ImportRowError> {
         let RawRow { line, data, .. } = row;
-        let object = self.object(data).map_err(|message| ImportRowError::new(line, message))?;
+        let object = self.object(data, read).map_err(|message| ImportRowError::new(line, message))?;
         let event = segment::event(object).map_err(|error| ImportRowError::new(line, error))?;
         for id in [&event.customer_id, &event.message_id] {
             ids::check_decoded(id).map_err(|error| ImportRowError::new(line, error))?;
@@ -60,7 +64,7 @@ impl FileImport {
     }
 
     /// The row in the shape of a JSON event.
-    fn object(&self, data: RowData) -> Result<Map<String, Value>, String> {
+    fn object(&self, data: RowData, read: ReadCell) -> Result<Map<String, Value>, String> {
         let columns = &self.options.columns;
         let (mut event, cells) = match data {
             RowData::Cells(cells) => (Map::new(), cells),
@@ -75,7 +79,7 @@ impl FileImport {
         let mut has_value = vec![false; columns.len()];
         for (index, (mapping, cell)) in columns.iter().zip(&cells).enumerate() {
             if let Some(value) =
-                self.read(mapping, cell, &|| self.column_evidence(index)).map_err(|error| error.to_string())?
+                read(self, mapping, cell, &|| self.column_evidence(index)).map_err(|error| error.to_string())?
             {
                 mapping.write(value, &mut event);
                 has_value[index] = true;
@@ -107,20 +111,12 @@ impl FileImport {
         self.options.columns.iter().map(cell).collect()
     }
 
-    pub(super) fn read(
-        &self,
-        mapping: &ColumnMapping,
-        cell: &Value,
-        evidence: &dyn Fn() -> ColumnEvidence,
-    ) -> Result<Option<Value>, CellError> {
-        let is_typed = matches!(self.table, RowFormat::Json);
-        let column = ColumnContext {
-            name: &mapping.source,
-            zone: self.zone(&mapping.source),
-            assumes_decimal_point: self.assumes_decimal_point(),
-            evidence,
-        };
-        mapping.cell_type(is_typed).read(cell, &column)
+    /// Returns the cell of each mapping.
+    pub(super) fn mapped_cells(&self, data: RowData) -> Vec<Value> {
+        match data {
+            RowData::Cells(cells) => cells,
+            RowData::Object(object) => self.cells(&object),
+        }
     }
 
     /// Removes the mapped fields that are not event fields, and parses the object's times unless the timestamp is
@@ -166,7 +162,7 @@ impl FileImport {
     }
 
     /// Returns the time zone for times without an offset: from the options, or from a header such as `Created (UTC)`.
-    fn zone(&self, column: &str) -> Option<&TimeZone> {
+    pub(super) fn zone(&self, column: &str) -> Option<&TimeZone> {
         let says_utc = column.split(|one: char| !one.is_alphanumeric()).any(|word| word.eq_ignore_ascii_case("UTC"));
         self.options.file.timezone.as_ref().or(says_utc.then_some(&UTC))
     }
@@ -188,15 +184,11 @@ impl FileImport {
     }
 
     fn collect_evidence(&self) -> io::Result<Vec<ColumnEvidence>> {
-        let is_typed = matches!(self.table, RowFormat::Json);
-        let readings = self.options.columns.iter().map(|mapping| mapping.cell_type(is_typed));
+        let readings = self.options.columns.iter().map(|mapping| self.cell_type(mapping));
         let mut columns: Vec<(CellType, ColumnEvidence)> =
             readings.map(|cell_type| (cell_type, ColumnEvidence::default())).collect();
         for row in self.rows(self.source.rereadable_bytes()?)?.filter_map(Result::ok) {
-            let cells = match row.data {
-                RowData::Cells(cells) => cells,
-                RowData::Object(object) => self.cells(&object),
-            };
+            let cells = self.mapped_cells(row.data);
             for ((cell_type, evidence), cell) in columns.iter_mut().zip(&cells) {
                 evidence.add(cell, *cell_type);
             }
@@ -208,7 +200,7 @@ impl FileImport {
     pub(super) fn describe_type(&self, index: usize) -> String {
         let mapping = &self.options.columns[index];
         let evidence = self.column_evidence(index);
-        match mapping.cell_type(matches!(self.table, RowFormat::Json)) {
+        match mapping.inferred_type.unwrap_or_else(|| self.cell_type(mapping)) {
             CellType::Json => "unchanged".to_owned(),
             CellType::Text | CellType::Verbatim => "text".to_owned(),
             CellType::Id => "id".to_owned(),

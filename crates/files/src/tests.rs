@@ -300,7 +300,7 @@ fn only_ids_lose_a_fraction_of_zero_and_only_on_request() {
     let rows = import_with("a.csv", b"id\n7001.0\n7.000\n1.5\nv1.0\n", options).unwrap();
     let events: Vec<_> = rows.into_iter().map(|row| json::as_set(&row.unwrap().event)).collect();
     assert_eq!(events.iter().map(|event| &event["customer_id"]).collect::<Vec<_>>(), ["7001", "7.000", "1.5", "v1.0"]);
-    assert_eq!(events[0]["properties"], json!({"order_id": "7001", "price": "7001.0", "raw_id": "7001.0"}));
+    assert_eq!(events[0]["properties"], json!({"order_id": "7001", "price": 7001, "raw_id": "7001.0"}));
     let rows = import_with(
         "a.jsonl",
         br#"{"userId": 7001.0, "event": "Seen"}"#,
@@ -331,6 +331,15 @@ fn derived_ids_are_stable() {
             .unwrap();
     let event = &rows[0].as_ref().unwrap().event;
     assert_eq!(event.message_id, "import-58c8a7e128115291e49b76d6805758c2");
+
+    // Release 0.4.0 derived this id from the cells as text.
+    let text = "customer,when,total,gift,due,zip,note\nada,2026-03-01T10:00:00Z,12.5,true,2026-04-01,'01234,first";
+    let properties = ["total", "gift", "due", "zip", "note"].map(|name| format!("properties.{name}={name}"));
+    let columns: Vec<_> = ORDER[..2].iter().copied().chain(properties.iter().map(String::as_str)).collect();
+    let event = import("a.csv", text.as_bytes(), &columns, &["name=Order"]).unwrap().remove(0).unwrap().event;
+    assert_eq!(event.message_id, "import-fdfad1323078eff0b3234b576d70874b");
+    let typed = json!({"total": 12.5, "gift": true, "due": "2026-04-01", "zip": "01234", "note": "first"});
+    assert_eq!(json::as_set(&event)["properties"], typed);
 }
 
 #[test]

@@ -1,10 +1,10 @@
-//! Warns about values that are readable but look damaged: characters from the wrong encoding, ids that end in zeros
-//! because a spreadsheet keeps fifteen digits, and ids that were written as floats.
+//! Warns about values that are readable but look damaged: characters from the wrong encoding, and ids that end in
+//! zeros because a spreadsheet keeps fifteen digits.
 
 use serde_json::Value;
 
 use super::cell::trimmed;
-use super::{ColumnMapping, ImportOptions, RawRow, RowData, ids};
+use super::{ColumnMapping, ImportOptions, RawRow, RowData};
 
 /// Fewer long ids may end in zeros by chance.
 const LONG_IDS_MIN: u64 = 3;
@@ -12,14 +12,9 @@ const LONG_IDS_MIN: u64 = 3;
 /// The digits that spreadsheets keep.
 const DIGITS_KEPT: usize = 15;
 
-/// The most columns or paths with float ids that are reported. JSON may have any number of paths.
-const FLOATS_MAX: usize = 20;
-
 /// Collects signs of damage in each mapped column.
 pub(super) struct DataWarnings {
     columns: Vec<ColumnSymptoms>,
-    /// The columns and paths that have ids such as `7001.0`, each with its warning.
-    floats: Vec<(String, String)>,
 }
 
 #[derive(Default)]
@@ -36,27 +31,7 @@ impl DataWarnings {
     pub(super) fn new(options: &ImportOptions) -> Self {
         let column =
             |mapping: &ColumnMapping| ColumnSymptoms { name: mapping.source.clone(), ..ColumnSymptoms::default() };
-        Self { columns: options.columns.iter().map(column).collect(), floats: Vec::new() }
-    }
-
-    /// Looks for ids that are written as floats, without changing the row. Only strings count, because a JSON number
-    /// still gives the same id.
-    pub(super) fn add_floats(&mut self, RawRow { line, data, .. }: &mut RawRow, columns: &[ColumnMapping]) {
-        ids::each_float(data, columns, &mut |name, cell, _| {
-            let is_new = self.floats.len() < FLOATS_MAX && self.floats.iter().all(|(known, _)| known != name);
-            if let Some(id) = cell.as_str().map(trimmed).filter(|_| is_new) {
-                let warning = format!(
-                    "column `{name}` has IDs that are written as floats (line {line}: `{id}`): add --integer-ids to \
-                     read them without the fraction"
-                );
-                self.floats.push((name.to_owned(), warning));
-            }
-        });
-    }
-
-    /// The warnings about floats, in the order in which they were found.
-    pub(super) fn floats(&self) -> impl Iterator<Item = &str> {
-        self.floats.iter().map(|(_, warning)| warning.as_str())
+        Self { columns: options.columns.iter().map(column).collect() }
     }
 
     /// Inspects a row of a table.
@@ -77,21 +52,19 @@ impl DataWarnings {
 
     /// Returns one sentence for each warning.
     pub(super) fn into_messages(self) -> impl Iterator<Item = String> {
-        let of_columns =
-            self.columns.into_iter().flat_map(|ColumnSymptoms { name, garbled, long_ids, rounded_ids }| {
-                let garbled = garbled.map(|text| {
-                    format!("column `{name}` has wrongly encoded characters ({text}): export the file as UTF-8")
-                });
-                let is_rounded = long_ids >= LONG_IDS_MIN && long_ids == rounded_ids;
-                let rounded = is_rounded.then(|| {
-                    format!(
-                        "all long numbers in column `{name}` end in zeros, so a spreadsheet has probably rounded them: \
-                     format the column as text and export again"
-                    )
-                });
-                garbled.into_iter().chain(rounded)
+        self.columns.into_iter().flat_map(|ColumnSymptoms { name, garbled, long_ids, rounded_ids }| {
+            let garbled = garbled.map(|text| {
+                format!("column `{name}` has wrongly encoded characters ({text}): export the file as UTF-8")
             });
-        of_columns.chain(self.floats.into_iter().map(|(_, warning)| warning))
+            let is_rounded = long_ids >= LONG_IDS_MIN && long_ids == rounded_ids;
+            let rounded = is_rounded.then(|| {
+                format!(
+                    "all long numbers in column `{name}` end in zeros, so a spreadsheet has probably rounded them: \
+                     format the column as text and export again"
+                )
+            });
+            garbled.into_iter().chain(rounded)
+        })
     }
 }
 

@@ -8,6 +8,7 @@ use jiff::civil::{Date, DateTime, Time};
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::address_list::AddressList;
 use super::cell::trimmed;
 use super::header::{self, TableHeader};
 use super::row::{ImportRowError, RawRow, RowData};
@@ -38,6 +39,18 @@ struct SheetRow {
 }
 
 impl Workbook {
+    /// Creates a sheet without a header, whose one column has these entries.
+    pub(super) fn from_list(entries: AddressList) -> Self {
+        let header = TableHeader { row: 0, line: 0, names: vec![String::new()], column_indexes: Vec::new() };
+        let rows = entries.into_iter().map(|(line, entry)| SheetRow { line, cells: vec![entry.into()] });
+        Self { header: Arc::new(header), sheet: String::new(), rows: Arc::new(rows.collect()) }
+    }
+
+    /// Returns each row with its line, as cells that are separated by tabs.
+    pub(super) fn lines(&self) -> impl Iterator<Item = (u64, String)> {
+        self.rows.iter().map(|row| (row.line, row.cells.iter().map(text).collect::<Vec<_>>().join("\t")))
+    }
+
     /// Reads the named sheet, or else the one that has the requested columns.
     pub(super) fn read(file: impl Read, sheet: Option<&str>, sources: &[&str], hints: &[&str]) -> Result<Self, String> {
         let mut bytes = Vec::new();

@@ -163,5 +163,7 @@ async fn an_upload_names_the_deleted_pool_that_it_forgets() {
         assert_eq!(shop.caller.post("/baton.v1.CodeService/Upload", &request).await.status, 200);
     }
     shop.caller.run("code delete week-7").await;
-    assert_shows(&shop.upload("spring", "A1").await, &["added 1 code", "do not upload their codes again: week-7"]);
+    let request = json!({"pool": "spring", "codes": ["A1"]}).to_string();
+    let response = shop.caller.post("/baton.v1.CodeService/Upload", &request).await.json();
+    assert_eq!(response["forgotten_pools"], json!(["week-7"]));
 }

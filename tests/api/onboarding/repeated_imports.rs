@@ -106,14 +106,56 @@ async fn a_later_import_keeps_ids_types_and_tags() {
         )
     };
     assert_eq!(shop.import(&file("vip"), "").await["created"], 1);
-    assert_eq!(shop.import(&file("webinar"), "--dry-run").await["tags_removed"], 2);
-    assert_eq!(shop.import(&file("webinar"), "--add-tags").await["updated"], 2);
-    shop.import("Email,Status,Tags,Updated At\nnew@x.org,active,older,2020-01-01", "--add-tags").await;
+    assert_eq!(shop.import(&file("webinar"), "--dry-run --map traits.tags=Tags").await["tags_removed"], 2);
+    assert_eq!(shop.import(&file("webinar"), "").await["updated"], 2);
+    shop.import("Email,Status,Tags,Updated At\nnew@x.org,active,older,2020-01-01", "").await;
     let expected = json!({"email": "new@x.org", "points": "7", "joined": "04/25/2021", "spent": 85.5,
         "born": "1985-11-30", "birthday": "--03-24", "tags": ["vip", "webinar", "older"]});
     assert_eq!(shop.traits("7002").await, expected);
 
     shop.caller.run("customer edit 7002 --remove-tag older").await;
-    shop.import("Email,Status,Tags,Updated At\nnew@x.org,active,older,2020-01-01", "--add-tags").await;
+    shop.import("Email,Status,Tags,Updated At\nnew@x.org,active,older,2020-01-01", "").await;
     assert_eq!(shop.traits("7002").await["tags"], json!(["vip", "webinar"]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_topic_of_customer_io_keeps_its_answer() {
+    let shop = start("{kind: Topic, id: offers, default: subscribed}").await;
+    let export = r#"id,cio_id,email,unsubscribed,cio_subscription_preferences
+ada,a1,ada@x.org,false,"{""topics"":{""topic_1"":true,""topic_2"":false}}"
+ben,b1,ben@x.org,false,"{""topics"":{""topic_1"":false,""topic_2"":true}}"
+cem,c1,cem@x.org,true,"{""topics"":{""topic_1"":true,""topic_2"":true}}"
+"#;
+    let file = shop.file("people.csv", export);
+    let question = shop.caller.try_run(&format!("customer import {file} --status subscribed")).await.unwrap_err();
+    assert!(question.contains("--map 'topic.ID=cio_subscription_preferences.topics.topic_1'"), "{question}");
+    assert!(shop.caller.try_run("customer get ada").await.is_err());
+
+    let topics = "--map topic.news=cio_subscription_preferences.topics.topic_1 \
+                  --map topic.offers=cio_subscription_preferences.topics.topic_2";
+    let question = shop.caller.try_run(&format!("customer import {file} {topics}")).await.unwrap_err();
+    assert!(question.contains("--status"), "an address alone is no consent: {question}");
+    let import = shop.import(export, &format!("--status subscribed {topics}")).await;
+    for (id, permitted) in [("ada", "news/email"), ("ben", "offers/email"), ("cem", "")] {
+        assert_eq!(shop.permitted(id).await, permitted, "{id}");
+    }
+
+    assert!(shop.caller.try_run("suppression undo list.csv --reason wrong").await.unwrap_err().contains("nothing is"));
+    shop.undo(&import).await;
+    assert_eq!(shop.json("suppression list").await["suppressions"].as_array().map_or(0, Vec::len), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_about_one_topic_is_asked_about_and_read_as_its_header_says() {
+    let shop = start("{kind: Topic, id: offers, default: subscribed}").await;
+    for (command, text) in [
+        ("customer import", "email,status,Offers\nada@x.org,subscribed,no"),
+        ("suppression import", "email,unsubscribed,Topics\nada@x.org,false,none"),
+    ] {
+        let question = shop.caller.try_run(&format!("{command} {}", shop.file("a.csv", text))).await.unwrap_err();
+        assert!(question.contains("may have opt-outs"), "{question}");
+    }
+    let file = "user id,email,offers_opt_out\nada,ada@x.org,no\nben,ben@x.org,yes";
+    shop.import(file, "--status subscribed --topic news --map topic.offers=offers_opt_out").await;
+    assert_eq!([shop.permitted("ada").await, shop.permitted("ben").await], ["news/email offers/email", "news/email"]);
 }

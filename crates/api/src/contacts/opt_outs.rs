@@ -5,7 +5,7 @@ use baton_model::profile::{Profile, Subscription};
 use baton_model::suppression::{
     CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
 };
-use baton_model::taxonomy::Channel;
+use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_wire::pb::v1 as pb;
 
 use super::ContactService;
@@ -19,10 +19,27 @@ impl ContactService {
     ) -> Vec<SuppressionStatement> {
         let causes = contact.opt_outs.iter().map(|cause| (&contact.canonical, *cause));
         let numbers = contact.declined_numbers.iter().map(|number| (number, SuppressionCause::Unsubscribe));
+        let others = contact.numbers.iter().filter(|number| **number != contact.canonical);
+        let topics = others.chain([&contact.canonical]).flat_map(|address| left_topics(address, contact, request));
         causes
             .chain(numbers)
             .map(|(address, cause)| statement(address, cause, cause.default_scope(), contact, request))
+            .chain(topics)
             .collect()
+    }
+
+    /// The entries for those of the customer's addresses that the contact lacks, about the topics that they have left.
+    pub(super) fn topics_left_by_customer(
+        &self,
+        profile: &Profile,
+        contact: &ParsedContact,
+        request: &pb::ImportContactsRequest,
+    ) -> Vec<SuppressionStatement> {
+        let kinds = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp];
+        let kinds = kinds.into_iter().filter(|_| !contact.left_topics.is_empty());
+        let own = kinds.filter_map(|kind| self.0.list.destination_of(&Channel::placeholder(kind), profile));
+        let others = own.filter(|own| own.address != contact.canonical && !contact.numbers.contains(&own.address));
+        others.flat_map(|own| left_topics(&own.address, contact, request)).collect()
     }
 
     /// The entries for the customer's address, if the contact has opted out under another one or has said no.
@@ -91,6 +108,15 @@ fn declined_scopes(profile: &Profile, consent: &ImportedConsent) -> Vec<Suppress
         profile.subscription(Some(topic)).map_or(has_imported_consent, |stated| stated.authority.is_imported())
     });
     topics.into_iter().map(SuppressionScope::Topic).collect()
+}
+
+fn left_topics(
+    address: &CanonicalAddress,
+    contact: &ParsedContact,
+    request: &pb::ImportContactsRequest,
+) -> Vec<SuppressionStatement> {
+    let scopes = contact.left_topics.iter().cloned().map(SuppressionScope::Topic);
+    scopes.map(|scope| statement(address, SuppressionCause::Unsubscribe, scope, contact, request)).collect()
 }
 
 fn statement(

@@ -8,6 +8,7 @@ use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::suppression::{CanonicalAddress, SuppressionCause};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
+use baton_model::text_id::TopicId;
 use baton_model::value::Fields;
 use baton_rpc::request::{RequestError, invalid_field, parse_optional_timestamp};
 use baton_wire::fields;
@@ -31,13 +32,22 @@ pub(super) struct ParsedContact {
     pub(super) is_subscribed: bool,
     pub(super) accepts_sms: Option<bool>,
     pub(super) opt_outs: Vec<SuppressionCause>,
+    /// The topics that they get besides those of the request, and those that they have left.
+    pub(super) topics: Vec<TopicId>,
+    pub(super) left_topics: Vec<TopicId>,
+    /// The contact's phone number on each type of channel, if they have left a topic.
+    pub(super) numbers: Vec<CanonicalAddress>,
     pub(super) update_time: Option<Timestamp>,
     pub(super) consent_time: Option<Timestamp>,
     pub(super) opt_out_time: Option<Timestamp>,
 }
 
 impl ParsedContact {
-    pub(super) fn parse(contact: &pb::Contact, list: &SuppressionList) -> Result<Self, RequestError> {
+    pub(super) fn parse(
+        contact: &pb::Contact,
+        request: &pb::ImportContactsRequest,
+        list: &SuppressionList,
+    ) -> Result<Self, RequestError> {
         let number_on = |kind| {
             let profile = Profile { traits: traits_of(contact).ok()?, ..Profile::default() };
             Some(list.destination_of(&Channel::placeholder(kind), &profile)?.address)
@@ -65,12 +75,19 @@ impl ParsedContact {
         let causes = [SuppressionCause::Unsubscribe, SuppressionCause::Complaint, SuppressionCause::Bounce];
         let opt_outs: Vec<_> =
             causes.into_iter().filter(|cause| contact.opt_outs.iter().any(|name| name == cause.name())).collect();
-        if opt_outs.len() < contact.opt_outs.len() {
+        let answered = |field, id: &str| {
+            let topic = id.parse().ok().filter(|_| request.answered_topics.iter().any(|known| known == id));
+            topic.ok_or_else(|| invalid_field(field, format!("`{}` is not in `answered_topics`", one_line(id, 100))))
+        };
+        let left = contact.opt_outs.iter().filter_map(|name| name.strip_prefix("topic:"));
+        let left_topics: Vec<_> = left.map(|id| answered("opt_outs", id)).collect::<Result<_, _>>()?;
+        if opt_outs.len() + left_topics.len() < contact.opt_outs.len() {
             return Err(invalid_field(
                 "opt_outs",
-                "expected `unsubscribe`, `complaint` or `bounce`, each at most once",
+                "expected `unsubscribe`, `complaint`, `bounce` or `topic:ID`, each at most once",
             ));
         }
+        let phone_kinds = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().filter(|_| !left_topics.is_empty());
         Ok(Self {
             address,
             canonical,
@@ -82,6 +99,9 @@ impl ParsedContact {
             is_subscribed: contact.subscribed && opt_outs.is_empty(),
             accepts_sms: contact.sms_subscribed,
             opt_outs,
+            topics: contact.topics.iter().map(|id| answered("topics", id)).collect::<Result<_, _>>()?,
+            numbers: phone_kinds.filter_map(number_on).collect(),
+            left_topics,
             update_time: parse_optional_timestamp("update_time", contact.update_time)?,
             consent_time: parse_optional_timestamp("consent_time", contact.consent_time)?,
             opt_out_time: parse_optional_timestamp("opt_out_time", contact.opt_out_time)?,
@@ -121,6 +141,8 @@ pub(super) fn parse_consent(
     request: &pb::ImportContactsRequest,
     definitions: &Definitions,
 ) -> Result<ImportedConsent, RequestError> {
+    let published = || definitions.taxonomy.topics.keys().cloned().collect();
+    choose("answered_topics", &request.answered_topics, published(), Vec::new(), false)?;
     let is_needed = request.contacts.iter().any(|contact| contact.subscribed);
     if !is_needed && !request.contacts.iter().any(|contact| contact.declined) {
         return Ok(ImportedConsent::default());
@@ -137,7 +159,7 @@ pub(super) fn parse_consent(
         .values()
         .filter(|topic| topic.default == Subscription::Unsubscribed)
         .map(|topic| &topic.id)
-        .filter(|id| is_listed(*id));
+        .filter(|id| is_listed(*id) && request.answered_topics.is_empty());
     let source =
         if request.source.trim().is_empty() { format!("import of {}", request.name) } else { request.source.clone() };
     Ok(ImportedConsent {
@@ -148,13 +170,7 @@ pub(super) fn parse_consent(
             purposes.keys().cloned().collect(),
             is_needed,
         )?,
-        topics: choose(
-            "topics",
-            &request.topics,
-            topics.keys().cloned().collect(),
-            opt_in.cloned().collect(),
-            is_needed,
-        )?,
+        topics: choose("topics", &request.topics, published(), opt_in.cloned().collect(), is_needed)?,
         source: one_line(&source, SOURCE_CHARS_MAX),
         time: None,
         import: None,

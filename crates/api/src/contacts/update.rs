@@ -91,9 +91,10 @@ impl ContactService {
                 }
                 StoredCustomer::Profile { mut profile, exists, was_erased } => {
                     let row = &request.contacts[index];
-                    let contact = ParsedContact::parse(row, &self.0.list)?;
+                    let contact = ParsedContact::parse(row, request, &self.0.list)?;
                     let own = self.opt_outs_of_customer(&profile, &contact, &consent, request);
                     opt_outs.extend(self.opt_outs_of_number(&profile, &contact, request));
+                    opt_outs.extend(self.topics_left_by_customer(&profile, &contact, request));
                     let old_tags = tags(&profile.traits).to_vec();
                     match self.apply_traits(&mut profile, &contact, row, request.add_tags) {
                         _ if exists && contact.is_create_only => results[index].set_change(ContactChange::Unchanged),
@@ -168,6 +169,8 @@ impl ContactService {
             let mut new_consent = ImportedConsent::default();
             if update.contact.is_subscribed {
                 let mut agreed = consent.clone();
+                agreed.topics.extend(update.contact.topics.iter().filter(|it| !consent.topics.contains(it)).cloned());
+                agreed.topics.retain(|topic| !update.contact.left_topics.contains(topic));
                 if update.contact.accepts_sms == Some(false) {
                     agreed.topics.retain(|topic| !is_sms_topic(topic.as_str(), taxonomy));
                 }

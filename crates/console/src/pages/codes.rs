@@ -2,8 +2,8 @@
 
 use axum::body::Body;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Redirect, Response};
-use baton_files::{FileOptions, InputFile, read_codes};
+use axum::response::Response;
+use baton_files::{CodeList, FileOptions, InputFile, read_codes};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use maud::{Html, html};
@@ -12,9 +12,10 @@ use super::{ConsolePage, NavSection};
 use crate::actions::FormAction;
 use crate::api::display_name;
 use crate::components::forms::PageContext;
-use crate::components::scan::table_with_numbers;
+use crate::components::scan::{table, table_with_numbers};
 use crate::components::text::{count_with_noun, number};
 use crate::error::ConsoleError;
+use crate::frame;
 use crate::page_url::PageUrl;
 use crate::upload::UploadForm;
 use crate::visitor::{ConsoleVisitor, HttpCaller};
@@ -24,7 +25,11 @@ const FORM_BYTES_MAX: u64 = 16 << 20;
 const TOO_LARGE: &str = "The file is larger than 16 MiB. Upload it in parts.";
 
 pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, ConsoleError> {
-    let PageContext { visitor, page } = context;
+    show_with(context, &html! {}).await
+}
+
+async fn show_with(context: PageContext<'_>, result: &Html) -> Result<ConsolePage, ConsoleError> {
+    let visitor = context.visitor;
     let pools = visitor.api.codes().list(pb::ListPoolsRequest::default()).await?.into_inner().pools;
     let templates = visitor.api.documents("Template").await?;
     let terms = html! { p.hint { "Its available codes can then go into another pool." } };
@@ -42,13 +47,7 @@ pub(super) async fn show(context: PageContext<'_>) -> Result<ConsolePage, Consol
         } }
     } } };
     let body = html! {
-        @if !page.get("added").is_empty() { p.note role="status" {
-            "Found " bdi { (page.get("found")) } ". Added " (count_with_noun(page.number("added"), "code")) "."
-            @if page.number::<u64>("skipped") > 0 { " Skipped " (number(page.number("skipped"))) " that a pool already has." }
-            @if !page.get("forgotten").is_empty() {
-                " Baton forgot these deleted pools to make room, so do not upload their codes again: " bdi { (page.get("forgotten")) } "."
-            }
-        } }
+        (result)
         div.with-side {
             section #pools.sheet {
                 @if pools.is_empty() { div.empty {
@@ -76,7 +75,7 @@ fn upload_form(visitor: &ConsoleVisitor, pools: &[pb::CodePool]) -> Html {
     } }
 }
 
-/// Uploads the codes of the file and the pasted ones, and redirects to the list.
+/// Uploads the codes of the file and the pasted ones, and shows the list. A redirect would put codes into a URL.
 pub(crate) async fn upload(
     caller: &HttpCaller,
     visitor: &ConsoleVisitor,
@@ -98,23 +97,28 @@ pub(crate) async fn upload(
     let lists = tokio::task::spawn_blocking(move || sources.into_iter().map(read).collect::<Result<Vec<_>, _>>());
     let lists = lists.await.map_err(|_| refuse("The file cannot be read."))?;
     let lists = lists.map_err(|error| refuse(&error.to_string()))?;
-    let found = lists.iter().map(|list| list.description.as_str()).collect::<Vec<_>>().join("; ");
-    let codes: Vec<_> = lists.into_iter().flat_map(|list| list.codes).collect();
+    let codes: Vec<_> = lists.iter().flat_map(|list| &list.codes).cloned().collect();
     let mut added = 0;
-    let mut forgotten = Vec::new();
     for some in codes.chunks(PAGE_SIZE_MAX) {
         let request =
             pb::UploadCodesRequest { workspace: 0, pool: form.get("pool").trim().to_owned(), codes: some.to_vec() };
-        let response = visitor.api.codes().upload(request).await?.into_inner();
-        added += u64::from(response.added);
-        forgotten.extend(response.forgotten_pools);
+        added += u64::from(visitor.api.codes().upload(request).await?.into_inner().added);
     }
-    forgotten.dedup();
-    let skipped = codes.len() as u64 - added;
-    let list = PageUrl::new("codes")
-        .with("added", &added.to_string())
-        .with("skipped", &skipped.to_string())
-        .with("forgotten", &forgotten.join(", "))
-        .with("found", &found);
-    Ok(Redirect::to(&list.to_string()).into_response())
+    let page = &PageUrl::new("codes");
+    let result = upload_result(&lists, added, codes.len() as u64 - added);
+    Ok(frame::page(StatusCode::OK, visitor, page, &show_with(PageContext { visitor, page }, &result).await?, &[]))
+}
+
+fn upload_result(lists: &[CodeList], added: u64, skipped: u64) -> Html {
+    let found = lists.iter().map(|list| list.description.as_str()).collect::<Vec<_>>().join("; ");
+    let rows = html! { @for CodeList { column, .. } in lists { tr {
+        td { bdi { (column.name) } } td { (column.field) } td { bdi { (column.shown_examples()) } }
+    } } };
+    html! {
+        p.note role="status" {
+            "Found " bdi { (found) } ". Added " (count_with_noun(added, "code")) "."
+            @if skipped > 0 { " Skipped " (number(skipped)) " that a pool has or has given out." }
+        }
+        section.sheet aria-label="Uploaded" { (table(&["Column", "Field", "First and last code"], &rows)) }
+    }
 }

@@ -12,8 +12,8 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::{self, IntoResponse, Response};
 use baton_files::contacts::{
-    ContactField, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome,
-    SkippedRows, SourceRow,
+    ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome, SkippedRows,
+    SourceRow,
 };
 use baton_files::{ColumnMapping, DayOrder, FileOptions, ImportOpenError, InputFile};
 use baton_model::printable::one_line;
@@ -112,8 +112,10 @@ async fn process(
             .concat();
     let blank = PageUrl::new("import");
     let choices = if form.get("fingerprint") == fingerprint { form } else { &blank };
-    let mut import = ContactImport::open(&files, &settings(form, choices).map_err(ImportOpenError::Refused)?, LIMITS)?;
     let api = &visitor.api;
+    let topics = api.documents("Topic").await?.into_iter().map(|topic| topic.id).collect();
+    let settings = ContactSettings { topics, ..settings(form, choices).map_err(ImportOpenError::Refused)? };
+    let mut import = ContactImport::open(&files, &settings, LIMITS)?;
     let names = async || {
         api.insights().list_event_names(pb::ListEventNamesRequest::default()).await.map(tonic::Response::into_inner)
     };
@@ -126,7 +128,9 @@ async fn process(
     let documents = visitor.api.documents("").await?;
     let choices = &with_purpose_of_topic(choices, &documents);
     let dry_run = choices.get("do") != "import";
-    let side = if !import.has_addresses() {
+    let side = if let Some(column) = import.undecided_column() {
+        view::prompt(&format!("Say what the column “{column}” means, or leave it out."))
+    } else if !import.has_addresses() {
         view::prompt("Choose the column that has the email addresses or the phone numbers.")
     } else if !import.unknown_values().is_empty() {
         view::prompt("Say what each status means.")
@@ -195,7 +199,6 @@ async fn run(
         topics: chosen("topic"),
         source: choices.get_owned("source"),
         dry_run,
-        add_tags: import.has(&ContactField::Tags) && choices.get("tags") != "replace",
         by: visitor.name.clone(),
         ..Default::default()
     };

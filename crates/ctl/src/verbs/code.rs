@@ -9,6 +9,7 @@ use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 
 use super::by::by;
+use super::columns;
 use crate::table::table;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
@@ -80,10 +81,11 @@ impl CodeUploadArgs {
     async fn run(self, connection: &ClusterConnection) -> Result<CommandOutput, CliError> {
         let Self { pool, file, column, options } = self;
         let opened = InputFile::open(&file).map_err(|error| CliError::file(&file, &error))?;
-        let CodeList { codes, description } = read_codes(opened, column.as_deref(), options).map_err(|error| {
-            let advice = "give a list with one code on each line, or name the column with --column";
-            CliError::new(CliExit::Refused, format!("{}: {error}", file.display()), advice)
-        })?;
+        let CodeList { codes, description, column } =
+            read_codes(opened, column.as_deref(), options).map_err(|error| {
+                let advice = "give a list with one code on each line, or name the column with --column";
+                CliError::new(CliExit::Refused, format!("{}: {error}", file.display()), advice)
+            })?;
         let mut total = pb::UploadCodesResponse::default();
         for some in codes.chunks(PAGE_SIZE_MAX) {
             let request = pb::UploadCodesRequest { workspace: 0, pool: pool.clone(), codes: some.to_vec() };
@@ -94,16 +96,14 @@ impl CodeUploadArgs {
             total.forgotten_pools.extend(response.forgotten_pools);
         }
         total.forgotten_pools.dedup();
-        let mut text = format!(
-            "found {description}\nadded {}, and skipped {} that a pool already has; the pool {pool} has {} available",
+        let text = format!(
+            "{}\n\nfound {description}\nadded {}, and skipped {} that a pool has or has given out; the pool {pool} has {} \
+             available",
+            columns::table(&[column]),
             counted(total.added, "code"),
             codes.len() as u64 - u64::from(total.added),
             total.pool.as_ref().map_or(0, |pool| pool.available)
         );
-        if !total.forgotten_pools.is_empty() {
-            text += "\nforgot these deleted pools to make room, so do not upload their codes again: ";
-            text += &total.forgotten_pools.join(", ");
-        }
         Ok(CommandOutput::new(json::from_pb(&total), text))
     }
 }

@@ -1,5 +1,9 @@
 //! Recognises markers for missing values, and strips the padding and quoting that exports add.
 
+use std::borrow::Cow;
+
+use serde_json::Value;
+
 /// Strings that mark a missing value. `Null` is not among them, because it is a family name.
 const NULL_MARKERS: [&str; 13] =
     ["NULL", "null", "\\N", "n/a", "N/A", "N/a", "#N/A", "#NV", "(null)", "<null>", "[NULL]", "{null}", "#NULL!"];
@@ -17,6 +21,24 @@ pub(crate) fn unwrap_cell(text: &str) -> &str {
         return trimmed(quoted);
     }
     text.strip_prefix('\'').filter(|text| text.starts_with(['+', '-', '=', '@'])).unwrap_or(text)
+}
+
+/// Returns what follows the apostrophe that keeps a spreadsheet from reading digits as a number.
+pub(crate) fn guarded_digits(text: &str) -> Option<&str> {
+    let is_digits = |rest: &&str| {
+        rest.contains(|sign: char| sign.is_ascii_digit())
+            && !rest.contains(|sign: char| sign.is_lowercase() || sign == '\'')
+    };
+    text.trim().strip_prefix('\'').filter(is_digits)
+}
+
+/// Returns the text of a cell, which is empty if the cell has no value.
+pub(crate) fn text(cell: &Value) -> Cow<'_, str> {
+    match cell {
+        Value::String(text) => Some(unwrap_cell(text)).filter(|text| !is_null_marker(text)).unwrap_or_default().into(),
+        Value::Null => "".into(),
+        other => other.to_string().into(),
+    }
 }
 
 /// Trims whitespace and invisible characters.

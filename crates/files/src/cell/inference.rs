@@ -1,4 +1,4 @@
-//! Infers from its cells whether a column has numbers, dates or times.
+//! Infers from its cells whether a column has numbers, booleans, dates or times.
 
 use jiff::civil::Time;
 use jiff::tz::TimeZone;
@@ -14,10 +14,17 @@ const DIGITS_MAX: usize = 15;
 /// After this many cells, a column that is mostly text is not examined further.
 const TEXTS_MAX: u64 = 100;
 
-/// What the cells of a column have been so far.
+/// How spreadsheets and databases write booleans. Other answers, such as `yes`, may be meant as words.
+const BOOLEANS: [&str; 6] = ["true", "false", "wahr", "falsch", "vrai", "faux"];
+
+/// The types that the cells of a column have had so far.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct TypeInference {
+    /// A number may name its currency in letters.
+    is_amount: bool,
     numbers: u64,
+    booleans: u64,
     dates: u64,
     days_without_year: u64,
     texts: u64,
@@ -30,8 +37,12 @@ pub(crate) struct TypeInference {
 }
 
 impl TypeInference {
+    pub(crate) fn new(is_amount: bool) -> Self {
+        Self { is_amount, ..Self::default() }
+    }
+
     pub(crate) fn add(&mut self, cell: &Value) {
-        if self.has_codes || self.texts > TEXTS_MAX + self.numbers + self.dates {
+        if self.has_codes || self.texts > TEXTS_MAX + self.numbers + self.booleans + self.dates {
             return;
         }
         let text = scalar_text(cell).unwrap_or_default();
@@ -48,9 +59,9 @@ impl TypeInference {
             self.evidence.add(cell, CellType::Date(None));
         } else if is_code(text) {
             self.has_codes = true;
-        } else if let Some(number) =
-            number::parse(text).filter(|_| !text.contains(|sign: char| sign.is_alphabetic() || sign == '%'))
-        {
+        } else if is_boolean(text) {
+            self.booleans += 1;
+        } else if let Some(number) = parse_number(text, self.is_amount) {
             self.numbers += 1;
             if let CellNumber::Ambiguous { sign, .. } = number {
                 self.ambiguous_sign = Some(sign);
@@ -66,12 +77,21 @@ impl TypeInference {
         2 * self.days_without_year > self.dates
     }
 
-    /// The type of at least nine in ten cells, with the format that they imply or else the given one. The second value
-    /// is whether a cell needs a format that is not known.
+    /// Whether any cell is no number.
+    pub(crate) fn has_other_than_numbers(&self) -> bool {
+        self.texts + self.booleans + self.dates > 0
+    }
+
+    /// The type of at least nine in ten cells, with the format that they imply or else the given one. For numbers, most
+    /// cells are enough, because stocks and prices often have a word such as `sold out`. The second value is whether a
+    /// cell needs a format that is not known.
     pub(crate) fn result(&self, order: Option<DayOrder>, assumes_decimal_point: bool) -> Option<(CellType, bool)> {
-        let prevails =
-            |count: u64| !self.has_codes && count > 0 && 10 * count >= 9 * (self.numbers + self.dates + self.texts);
-        if prevails(self.numbers) {
+        let all = self.numbers + self.booleans + self.dates + self.texts;
+        let prevails = |count: u64| !self.has_codes && count > 0 && 10 * count >= 9 * all;
+        if prevails(self.booleans) {
+            return Some((CellType::Bool, false));
+        }
+        if !self.has_codes && 2 * self.numbers > all {
             let assumed = self.ambiguous_sign.filter(|sign| assumes_decimal_point && *sign == DecimalSign::Point);
             let sign = self.evidence.decimal().or(assumed);
             return Some((CellType::Number(sign), sign.is_none() && self.ambiguous_sign.is_some()));
@@ -80,6 +100,30 @@ impl TypeInference {
         let cell_type = if self.has_times { CellType::Time(order) } else { CellType::Date(order) };
         prevails(self.dates).then_some((cell_type, order.is_none() && self.has_ambiguous_date))
     }
+}
+
+/// Whether a cell would have counted for the type that was inferred for its column.
+pub(crate) fn fits(inferred: CellType, cell: &Value, is_amount: bool) -> bool {
+    let text = scalar_text(cell).unwrap_or_default();
+    let text = trimmed(&text);
+    is_non_text_null_marker(text)
+        || match inferred {
+            CellType::Number(_) => !is_code(text) && !has_unit(text, is_amount),
+            CellType::Bool => is_boolean(text),
+            _ => true,
+        }
+}
+
+fn is_boolean(text: &str) -> bool {
+    BOOLEANS.iter().any(|word| word.eq_ignore_ascii_case(text))
+}
+
+fn parse_number(text: &str, is_amount: bool) -> Option<CellNumber> {
+    number::parse(text).filter(|_| !has_unit(text, is_amount))
+}
+
+fn has_unit(text: &str, is_amount: bool) -> bool {
+    text.contains(|sign: char| sign == '%' || (!is_amount && sign.is_alphabetic()))
 }
 
 /// Whether a text is a date or a time, and could not just as well be a number or a version.

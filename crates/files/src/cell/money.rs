@@ -23,6 +23,23 @@ pub(super) fn without_empty_fraction(text: &str) -> &str {
     endings.iter().find_map(|ending| text.strip_suffix(ending)).unwrap_or(text)
 }
 
+/// The signs and abbreviations that stand for one currency only.
+#[rustfmt::skip]
+const MEANINGS: [(&str, &str); 14] = [
+    ("€", "EUR"), ("£", "GBP"), ("₹", "INR"), ("₩", "KRW"), ("₪", "ILS"), ("₺", "TRY"), ("₴", "UAH"), ("Kč", "CZK"),
+    ("zł", "PLN"), ("Ft", "HUF"), ("R$", "BRL"), ("US$", "USD"), ("CA$", "CAD"), ("AU$", "AUD"),
+];
+
+/// Returns the currency before or after an amount. It is an ISO code, unless several currencies have its sign, as `$`.
+pub(crate) fn currency(text: &str) -> Option<String> {
+    let text = text.trim();
+    let amount = without_currency(text);
+    let written = text.strip_prefix(amount).or_else(|| text.strip_suffix(amount)).filter(|it| !it.is_empty())?;
+    let meaning = MEANINGS.into_iter().find(|(sign, _)| *sign == written).map(|(_, code)| code);
+    let code = meaning.or_else(|| CODES.split_ascii_whitespace().find(|code| code.eq_ignore_ascii_case(written)));
+    Some(code.unwrap_or(written).to_owned())
+}
+
 /// The text without a currency at its beginning or end.
 pub(super) fn without_currency(text: &str) -> &str {
     let is_digit = |one: &u8| one.is_ascii_digit();

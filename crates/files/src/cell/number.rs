@@ -4,6 +4,7 @@
 //! decides; this module never guesses.
 
 use serde_json::Number;
+use unicode_normalization::UnicodeNormalization as _;
 
 use super::money;
 
@@ -41,6 +42,9 @@ const THOUSANDS_SEPARATORS: [char; 7] = [' ', '\u{a0}', '\u{202f}', '\u{2009}', 
 
 /// Parses a string. Returns `None` if it is not a number.
 pub(super) fn parse(text: &str) -> Option<CellNumber> {
+    if text.contains(|sign| ('０'..='９').contains(&sign)) {
+        return parse(&text.nfkc().collect::<String>());
+    }
     let (is_negative, digits) = without_signs(text)?;
     let minus = if is_negative { "-" } else { "" };
     if digits.contains(['e', 'E']) {
@@ -245,22 +249,8 @@ mod tests {
 
     #[test]
     fn non_numbers_are_rejected() {
-        let cases = [
-            "",
-            "many",
-            "12 kg",
-            "about 12",
-            "12.03.2026",
-            "1,23,4",
-            "--5",
-            "(-5)",
-            "e5",
-            "$",
-            "12 34",
-            "１２",
-            "inf",
-            "1/2",
-        ];
+        let cases =
+            ["", "many", "12 kg", "about 12", "12.03.2026", "1,23,4", "--5", "(-5)", "e5", "$", "12 34", "inf", "1/2"];
         for text in cases {
             assert_eq!(read(text, None), "none", "{text}");
         }

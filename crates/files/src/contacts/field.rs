@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use baton_model::suppression::SuppressionCause;
 
+use crate::names::field_for;
+
 /// The meaning of a column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 #[serde(try_from = "String")]
@@ -25,6 +27,8 @@ pub enum ContactField {
     SmsUnsubscribed,
     /// Whether the contact accepts marketing on channels of the type `whatsapp`.
     WhatsappStatus,
+    /// Whether the contact gets the topic with this id. The id `*` stands for all, and takes only a "no".
+    Topic(String),
     /// Free text, which counts only if it names an opt-out.
     Reason,
     /// When the contact agreed.
@@ -48,7 +52,7 @@ pub enum ContactField {
 }
 
 impl ContactField {
-    /// All but traits, each with its name and its label.
+    /// All but traits and topics, each with its name and its label.
     pub const NAMED: [(Self, &str, &str); 17] = [
         (Self::Email, "email", "Email address"),
         (Self::Phone, "phone", "Phone number, in a list for SMS"),
@@ -71,9 +75,7 @@ impl ContactField {
 
     /// The trait that is named like a column: `Favourite Tea` is `favourite_tea`.
     pub fn trait_for(column: &str) -> Self {
-        let words: Vec<_> =
-            column.split(|sign: char| !sign.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
-        if words.is_empty() { Self::Ignore } else { Self::Trait(words.join("_").to_lowercase()) }
+        Some(field_for(column)).filter(|name| !name.is_empty()).map_or(Self::Ignore, Self::Trait)
     }
 
     pub(super) fn is_permission(&self) -> bool {
@@ -95,10 +97,13 @@ impl TryFrom<String> for ContactField {
         if let Some(name) = name.strip_prefix("traits.").filter(|name| !name.is_empty()) {
             return Ok(Self::Trait(name.to_owned()));
         }
+        if let Some(id) = name.strip_prefix("topic.").filter(|id| !id.is_empty()) {
+            return Ok(Self::Topic(id.to_owned()));
+        }
         let known = Self::NAMED.into_iter().find(|row| row.1 == name).map(|row| row.0);
         known.ok_or_else(|| {
             format!(
-                "unknown field `{name}`: expected `traits.{name}`, or one of {}",
+                "unknown field `{name}`: expected `traits.{name}`, `topic.ID`, or one of {}",
                 Self::NAMED.map(|row| row.1).join(", ")
             )
         })
@@ -109,6 +114,7 @@ impl fmt::Display for ContactField {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Trait(name) => write!(f, "traits.{name}"),
+            Self::Topic(id) => write!(f, "topic.{id}"),
             _ => f.write_str(Self::NAMED.iter().find(|row| row.0 == *self).map_or("", |row| row.1)),
         }
     }

@@ -5,17 +5,20 @@ use std::io;
 
 use jiff::tz::TimeZone;
 
-use super::permission::{PermissionHint, PermissionValue};
-use super::row::{has_time, text};
-use super::vendor::{GENERIC, Vendor, fold};
+use super::permission::PermissionValue;
+use super::preferences::{NestedColumn, add_nested_cells, add_nested_columns};
+use super::row::has_time;
+use super::vendor::{GENERIC, Vendor};
 use super::{ContactField, ContactStatus, RowCells};
-use crate::cell::inference::{TypeInference, is_date};
+use crate::address_list::is_address;
+use crate::cell::inference::is_date;
 use crate::cell::{CellType, boolean};
-use crate::{ColumnMapping, DayOrder, FileImport, FileOptions, ImportOpenError, ImportRowError, InputFile};
-
-/// How many different values of a column the sample keeps, and how much of each.
-const EXAMPLES_MAX: usize = 12;
-const EXAMPLE_BYTES_MAX: usize = 100;
+use crate::column_reader::ColumnSample;
+use crate::names::fold;
+use crate::{
+    ColumnMapping, ColumnQuestion, ColumnSummary, DayOrder, FileImport, FileOptions, ImportOpenError, ImportRowError,
+    InputFile,
+};
 
 /// The user's settings for the files. They take precedence over the suggestions.
 #[derive(Debug, Clone, Default)]
@@ -28,6 +31,8 @@ pub struct ContactSettings {
     pub status: Option<ContactStatus>,
     /// The order of dates that their column leaves ambiguous.
     pub day_order: Option<DayOrder>,
+    /// The ids of the published topics. A column of yes and no with such a name needs a field.
+    pub topics: Vec<String>,
     /// How the files are read.
     pub file: FileOptions,
 }
@@ -43,56 +48,8 @@ pub struct ContactColumn {
     pub examples: Vec<String>,
     /// What the user should decide about it.
     pub question: Option<ColumnQuestion>,
-    /// The type that its cells suggest for a trait, unless the user has chosen the field.
-    pub(super) inferred_type: Option<CellType>,
-    pub(super) inference: TypeInference,
-}
-
-/// What a file does not tell about a column. Without an answer, the column is a trait with text.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ColumnQuestion {
-    /// Whether it says who may be contacted. The rows that it may mark as a no get no consent.
-    Permission(PermissionHint),
-    /// The same, in the export of a product whose own columns decide.
-    UnusedPermission,
-    /// Whether its dates begin with the day or the month. The value is `date` or `time`.
-    DayOrder(&'static str),
-    /// Whether its numbers have a decimal point or a decimal comma.
-    DecimalSign,
-    /// Whether it is to get this type, although customers have the trait as text.
-    HeldAsText(&'static str),
-}
-
-impl ColumnQuestion {
-    /// What is open, and what follows from that. It continues a sentence that begins with the column.
-    pub fn explanation(self) -> &'static str {
-        match self {
-            Self::Permission(_) => {
-                "looks like permission, so the rows that it may mark as a no get no consent until you map or ignore it"
-            }
-            Self::UnusedPermission => {
-                "looks like permission, but is only a trait, because the product’s own columns decide"
-            }
-            Self::DayOrder(_) => {
-                "has ambiguous dates, which stay text until you say whether the day or the month comes first"
-            }
-            Self::DecimalSign => {
-                "has ambiguous numbers, which stay text until you say whether they have decimal points or commas"
-            }
-            Self::HeldAsText(_) => "stays text, because customers already have this trait as text",
-        }
-    }
-}
-
-impl ContactColumn {
-    /// The name of the type that was inferred for its trait, unless that is text.
-    pub fn type_name(&self) -> Option<&'static str> {
-        match self.inferred_type? {
-            CellType::Number(_) => Some("number"),
-            CellType::Date(_) => Some("date"),
-            _ => Some("time"),
-        }
-    }
+    /// Whether it is a part of another column, and so has no place of its own in the file.
+    pub(super) is_nested: bool,
 }
 
 /// A file of contacts.
@@ -102,10 +59,12 @@ pub struct ContactFile {
     /// The columns, in the order of the file.
     pub columns: Vec<ContactColumn>,
     pub(super) import: FileImport,
+    nested: Vec<NestedColumn>,
     /// The time of the traits in a row without an update time.
     pub(super) saved_at: Option<jiff::Timestamp>,
     pub(super) vendor: &'static Vendor,
     pub(super) day_order: Option<DayOrder>,
+    pub(super) topics: Vec<String>,
     /// The status that every row has at least.
     pub(super) least_status: Option<ContactStatus>,
     /// The status of a row that states none.
@@ -125,22 +84,35 @@ impl ContactFile {
             .map(String::as_str)
             .chain(["address", "phone"])
             .collect();
-        let import = FileImport::for_all_columns(stored, settings.file.clone(), &hints)?;
+        let mut import = FileImport::for_all_columns(stored, settings.file.clone(), &hints)?;
+        let nested = add_nested_columns(&mut import)?;
         let names: Vec<_> = import.options.columns.iter().map(|mapping| mapping.source.clone()).collect();
         let vendor = Vendor::recognise(&names);
         let chosen = settings.meanings.iter().map(|(value, status)| (fold(value), *status));
         let mut file = Self {
-            columns: sample(&import)?,
+            columns: Vec::new(),
+            nested,
             saved_at,
             import,
             vendor,
             day_order: settings.day_order.or(vendor.day_first.then_some(DayOrder::DayFirst)),
+            topics: settings.topics.clone(),
             least_status: settings.status.max(vendor.status_of_file(&name)),
             default_status: vendor.default_status(&names),
             meanings: vendor.meanings().chain(chosen).collect(),
             name,
         };
-        file.map_columns(&settings.columns).map_err(ImportOpenError::Refused)?;
+        let samples = file.sample()?;
+        let first_nested = names.len() - file.nested.len();
+        let column = |(index, (name, sample)): (usize, (String, &ColumnSample))| ContactColumn {
+            name,
+            field: ContactField::Ignore,
+            examples: sample.examples.clone(),
+            question: None,
+            is_nested: index >= first_nested,
+        };
+        file.columns = names.into_iter().zip(&samples).enumerate().map(column).collect();
+        file.map_columns(&settings.columns, &samples).map_err(ImportOpenError::Refused)?;
         if file.position(&ContactField::Status).is_some() {
             // An empty status cell is no consent.
             file.least_status = file.least_status.filter(|status| *status != ContactStatus::Subscribed);
@@ -161,7 +133,34 @@ impl ContactFile {
 
     /// The rows, from the beginning.
     pub fn rows(&self) -> io::Result<impl Iterator<Item = Result<RowCells, ImportRowError>>> {
-        self.import.all_cells()
+        let width = self.import.options.columns.len() - self.nested.len();
+        Ok(self.import.all_cells()?.map(move |row| {
+            let mut row = row?;
+            row.values.truncate(width);
+            add_nested_cells(&self.nested, &mut row.values);
+            Ok(row)
+        }))
+    }
+
+    /// Describes how a column is understood.
+    pub fn summary(&self, index: usize) -> ColumnSummary {
+        let ContactColumn { name, field, examples, question, .. } = self.columns[index].clone();
+        let inferred_type = self.import.options.columns[index].inferred_type.map(CellType::name);
+        ColumnSummary { name, field: field.to_string(), inferred_type, examples, question }
+    }
+
+    /// Whether the choices in a column are columns of their own.
+    pub(super) fn has_nested_columns(&self, index: usize) -> bool {
+        self.nested.iter().any(|nested| nested.parent == index)
+    }
+
+    /// Reads the whole file, because one that is sorted by status has its opt-outs at the end.
+    fn sample(&self) -> io::Result<Vec<ColumnSample>> {
+        let mut samples: Vec<_> = self.import.options.columns.iter().map(ColumnSample::with_inference).collect();
+        for row in self.rows()?.flatten() {
+            samples.iter_mut().zip(&row.values).for_each(|(sample, cell)| sample.add(cell));
+        }
+        Ok(samples)
     }
 
     /// The index of the column with a name, in any letter case and spacing.
@@ -186,6 +185,15 @@ impl ContactFile {
         self.least_status.or(self.default_status).is_some() || self.position(&ContactField::Status).is_some()
     }
 
+    /// Returns the columns that mostly have email addresses. With `with_phones`, international phone numbers count too.
+    pub fn address_columns(&self, with_phones: bool) -> impl Iterator<Item = usize> {
+        let is_wanted = move |value: &&String| is_address(value) && (with_phones || value.contains('@'));
+        (0..self.columns.len()).filter(move |index| {
+            let examples = &self.columns[*index].examples;
+            2 * examples.iter().filter(is_wanted).count() > examples.len()
+        })
+    }
+
     /// The column of the address that every row needs.
     pub fn address_column(&self) -> Option<usize> {
         self.position(&ContactField::Email).or_else(|| self.position(&ContactField::Phone))
@@ -202,31 +210,4 @@ impl ContactFile {
             _ => PermissionValue::Other,
         }
     }
-}
-
-/// Reads the whole file, because one that is sorted by status has its opt-outs at the end.
-fn sample(import: &FileImport) -> io::Result<Vec<ContactColumn>> {
-    let column = |mapping: &ColumnMapping| ContactColumn {
-        name: mapping.source.clone(),
-        field: ContactField::Ignore,
-        examples: Vec::new(),
-        question: None,
-        inferred_type: None,
-        inference: TypeInference::default(),
-    };
-    let mut columns: Vec<_> = import.options.columns.iter().map(column).collect();
-    for row in import.all_cells()?.flatten() {
-        for (ContactColumn { examples, inference, .. }, cell) in columns.iter_mut().zip(&row.values) {
-            inference.add(cell);
-            if examples.len() == EXAMPLES_MAX {
-                continue;
-            }
-            let value = text(cell);
-            let value = &value[..value.floor_char_boundary(EXAMPLE_BYTES_MAX)];
-            if !value.is_empty() && examples.iter().all(|known| known != value) {
-                examples.push(value.to_owned());
-            }
-        }
-    }
-    Ok(columns)
 }

@@ -4,17 +4,20 @@
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 
+use baton_model::profile::ALL_TOPICS;
+use baton_model::tags::TAGS_TRAIT;
 use baton_wire::pb::v1 as pb;
 use futures::stream::{FuturesOrdered, StreamExt as _};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::permission::is_about_leaving;
 use super::report::SentRow;
 use super::row::ContactRow;
 use super::{
-    ColumnQuestion, ContactColumn, ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus,
-    RowCells, RowOutcome, SourceRow,
+    ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus, RowCells, RowOutcome, SourceRow,
 };
-use crate::{ImportOpenError, ImportRowError, InputFile};
+use crate::cell::CellType;
+use crate::{ColumnQuestion, ColumnSummary, ImportOpenError, ImportRowError, InputFile};
 
 const BATCH_ROWS: usize = 500;
 
@@ -101,7 +104,7 @@ impl ContactImport {
         if let Some(mapping) =
             settings.columns.iter().find(|it| import.files.iter().all(|file| file.find(&it.source).is_none()))
         {
-            let names: Vec<_> = import.columns().iter().map(|column| column.name.as_str()).collect();
+            let names: Vec<_> = import.columns().into_iter().map(|column| column.name).collect();
             return Err(ImportOpenError::Refused(format!(
                 "column `{}` not found; the header has {}",
                 mapping.source,
@@ -113,9 +116,9 @@ impl ContactImport {
     }
 
     /// The columns of all files, each name once.
-    pub fn columns(&self) -> Vec<&ContactColumn> {
-        let mut columns: Vec<&ContactColumn> = Vec::new();
-        for column in self.files.iter().flat_map(|file| &file.columns) {
+    pub fn columns(&self) -> Vec<ColumnSummary> {
+        let mut columns: Vec<ColumnSummary> = Vec::new();
+        for column in self.files.iter().flat_map(|file| (0..file.columns.len()).map(|index| file.summary(index))) {
             match columns.iter_mut().find(|known| known.name == column.name) {
                 Some(known) if known.question.is_none() && column.question.is_some() => *known = column,
                 Some(_) => {}
@@ -123,6 +126,17 @@ impl ContactImport {
             }
         }
         columns
+    }
+
+    /// Returns a column that the user must map or ignore before the import, because it may have opt-outs or the
+    /// addresses that are meant. In a file of nothing but opt-outs, a further one would add nothing.
+    pub fn undecided_column(&self) -> Option<&str> {
+        let mut columns = self.files.iter().flat_map(|file| file.columns.iter().map(move |column| (file, column)));
+        let undecided = columns.find(|(file, column)| match column.question {
+            Some(ColumnQuestion::Permission(_)) => file.least_status.and_then(ContactStatus::cause).is_none(),
+            question => question == Some(ColumnQuestion::Address),
+        });
+        undecided.map(|(_, column)| column.name.as_str())
     }
 
     /// The values of status columns that have no meaning yet.
@@ -147,22 +161,23 @@ impl ContactImport {
         names: impl AsyncFnOnce() -> Result<pb::ListEventNamesResponse, E>,
         search: impl AsyncFn(pb::SearchCustomersRequest) -> Result<pb::SearchCustomersResponse, E>,
     ) -> Result<(), E> {
-        let typed: Vec<_> =
-            self.files.iter_mut().flat_map(|file| &mut file.columns).filter(|it| it.inferred_type.is_some()).collect();
+        let columns =
+            self.files.iter_mut().flat_map(|file| file.columns.iter_mut().zip(&mut file.import.options.columns));
+        let typed: Vec<_> = columns.filter(|(_, mapping)| mapping.inferred_type.is_some()).collect();
         if typed.is_empty() {
             return Ok(());
         }
         let names = names().await?.names;
-        for column in typed {
+        for (column, mapping) in typed {
             let ContactField::Trait(name) = &column.field else { continue };
             let Some(known) = names.iter().find(|known| known.event.is_empty() && known.field == *name) else {
                 continue;
             };
             let has = |wanted: &str| known.types.iter().any(|known| known == wanted);
-            let mut is_text = has("string") && !has("number");
+            let mut is_text = has("string") && !has("number") && !has("boolean");
             let mut request =
                 pb::SearchCustomersRequest { trait_name: name.clone(), page_size: 1, ..Default::default() };
-            while is_text && column.type_name() != Some("number") {
+            while is_text && matches!(mapping.inferred_type, Some(CellType::Date(_) | CellType::Time(_))) {
                 let page = search(request.clone()).await?;
                 let value = page.customers.first().and_then(|customer| customer.traits.get(name));
                 if value.is_some() || page.next_page_token.is_empty() {
@@ -172,8 +187,7 @@ impl ContactImport {
                 request.page_token = page.next_page_token;
             }
             if is_text {
-                column.question = column.type_name().map(ColumnQuestion::HeldAsText);
-                column.inferred_type = None;
+                column.question = mapping.inferred_type.take().map(|it| ColumnQuestion::HeldAsText(it.name()));
             }
         }
         Ok(())
@@ -183,6 +197,12 @@ impl ContactImport {
     pub fn notes(&self) -> Vec<&'static str> {
         let mut notes: Vec<_> = self.files.iter().filter_map(|file| Some(file.vendor()?.1)).collect();
         notes.dedup();
+        let mut columns = self.files.iter().flat_map(|file| &file.columns);
+        if columns.any(|column| matches!(column.field, ContactField::Topic(_)) && is_about_leaving(&column.name)) {
+            notes.push(
+                "Where the header of a topic’s column speaks of an opt-out, yes means that the contact has left.",
+            );
+        }
         if !self.has(&ContactField::CustomerId) {
             notes.push(
                 "Without a column of customer ids, a new customer’s id is their address. If your shop sends events, \
@@ -190,10 +210,7 @@ impl ContactImport {
             );
         }
         if self.has(&ContactField::Phone)
-            || self
-                .columns()
-                .iter()
-                .any(|column| column.field == ContactField::trait_for("phone") && !column.examples.is_empty())
+            || self.columns().iter().any(|column| column.field == "traits.phone" && !column.examples.is_empty())
         {
             notes.push(
                 "Consent to a purpose covers all channels. For SMS, import the file again with a separate purpose \
@@ -210,6 +227,14 @@ impl ContactImport {
         send: impl AsyncFn(pb::ImportContactsRequest) -> Result<pb::ImportContactsResponse, E>,
         mut observe: impl FnMut(&SourceRow, RowOutcome, &str),
     ) -> Result<ContactImportReport, E> {
+        let fields = || self.files.iter().flat_map(|file| &file.columns).map(|column| &column.field);
+        let topics = fields().filter_map(|field| if let ContactField::Topic(id) = field { Some(id) } else { None });
+        let request = pb::ImportContactsRequest {
+            name: self.name.clone(),
+            add_tags: !self.has(&ContactField::Trait(TAGS_TRAIT.to_owned())),
+            answered_topics: topics.filter(|id| *id != ALL_TOPICS).cloned().collect(),
+            ..request.clone()
+        };
         let mut report = ContactImportReport::default();
         let mut combiner =
             Combiner { repetitions_left: self.repetitions.clone(), waiting: HashMap::new(), addresses: HashMap::new() };
@@ -234,11 +259,7 @@ impl ContactImport {
                 }
             }
             if !batch.rows.is_empty() {
-                let response = send(pb::ImportContactsRequest {
-                    contacts: batch.contacts,
-                    name: self.name.clone(),
-                    ..request.clone()
-                });
+                let response = send(pb::ImportContactsRequest { contacts: batch.contacts, ..request.clone() });
                 in_flight.push_back(async { (batch.rows, response.await) });
             }
             if (in_flight.len() == BATCHES_IN_FLIGHT || rows.peek().is_none())

@@ -1,8 +1,8 @@
-//! Recognises columns that look like permission, although no mapping knows them. Until the user has decided about such
-//! a column, the rows that it may mark as a no get no consent.
+//! Recognises columns that look like permission, although no mapping knows them. An import waits until the user has
+//! said what such a column means.
 
 use super::ContactStatus;
-use super::vendor::fold;
+use crate::names::{fold, words};
 
 /// A header with one of these parts is about being contacted.
 #[rustfmt::skip]
@@ -40,6 +40,8 @@ pub enum PermissionHint {
     Words,
     /// By a yes or by a no, as in `newsletter_paused`, because the header's words are not known.
     Unclear,
+    /// For some topics only, as in `subscription_preferences`.
+    Topics,
 }
 
 /// A cell, as far as it bears on permission.
@@ -68,6 +70,8 @@ impl PermissionHint {
         let has_subject = has(&SUBJECTS) || has_word(&["sms", "whatsapp"]);
         if values.is_empty() || has_word(&["verified", "soft", "url", "link", "token", "id", "call", "track", "push"]) {
             None
+        } else if is_about_preferences(header) && !is_agreement && !values.contains(&PermissionValue::Date) {
+            Some(Self::Topics)
         } else if has(&REFUSALS) {
             let is_negated = has_word(&["not", "never"]) && !has(&["donot"]);
             Some(if is_negated { Self::Unclear } else { Self::Refusal })
@@ -79,29 +83,36 @@ impl PermissionHint {
         } else if has_subject && has_answers {
             Some(Self::Unclear)
         } else {
-            values.iter().any(|value| Self::Words.may_be_no(*value)).then_some(Self::Words)
-        }
-    }
-
-    pub(super) fn may_be_no(self, value: PermissionValue) -> bool {
-        use PermissionValue::{Answer, Date, Empty, Status};
-        match self {
-            Self::Agreement => !matches!(value, Answer(true) | Status(ContactStatus::Subscribed) | Date),
-            Self::Refusal => !matches!(value, Answer(false) | Empty),
-            Self::Words => matches!(value, Status(status) if status.cause().is_some()),
-            Self::Unclear => value != Status(ContactStatus::Subscribed),
+            values.iter().any(|value| value.is_opt_out()).then_some(Self::Words)
         }
     }
 }
 
-/// The words of a header in lower case, also of `hasOptedIn`.
-pub(super) fn words(header: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    for sign in header.replace("WhatsApp", "Whatsapp").chars() {
-        if sign.is_uppercase() && spaced.ends_with(char::is_lowercase) {
-            spaced.push(' ');
-        }
-        spaced.push(if sign.is_alphanumeric() { sign } else { ' ' });
+impl PermissionValue {
+    pub(super) fn is_agreement(self) -> bool {
+        matches!(self, Self::Answer(true) | Self::Status(ContactStatus::Subscribed) | Self::Date)
     }
-    spaced.split_whitespace().map(str::to_lowercase).collect()
+
+    pub(super) fn is_opt_out(self) -> bool {
+        matches!(self, Self::Status(status) if status.cause().is_some())
+    }
+}
+
+/// Whether a header is about the topics that a contact has chosen.
+pub(super) fn is_about_preferences(header: &str) -> bool {
+    let folded = fold(header);
+    let has = |part: &&str| folded.contains(part);
+    ["preferences", "subscriptiongroup", "subscriptions", "consents", "optins", "optouts"].iter().any(has)
+        || (has(&"preference") && SUBJECTS.iter().any(has))
+        || words(header).iter().any(|word| ["topic", "topics", "prefs"].contains(&word.as_str()))
+}
+
+/// Whether a yes under this header leaves a topic, as in `Offers opt-out`.
+pub(super) fn is_about_leaving(header: &str) -> bool {
+    let words = words(header);
+    let folded = fold(header);
+    let is_negated = words.iter().any(|word| word == "not" || word == "never") && !folded.contains("donot");
+    // These may just as well be in the name of a topic.
+    let mut parts = REFUSALS.iter().filter(|part| !["bounce", "spam", "dnc"].contains(part));
+    !is_negated && (parts.any(|part| folded.contains(part)) || words.first().is_some_and(|word| word == "no"))
 }

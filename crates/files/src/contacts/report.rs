@@ -38,8 +38,6 @@ pub enum RowOutcome {
     Bounced,
     /// Only its traits were imported.
     NotSubscribed,
-    /// A column about which the user has not decided may mark it as a no.
-    Undecided,
     /// The file says that the contact is subscribed, but Baton has an opt-out.
     OptOutKept,
     /// The contact gets marketing.
@@ -48,13 +46,12 @@ pub enum RowOutcome {
 
 impl RowOutcome {
     /// Each outcome with its name in JSON and its label.
-    pub const ALL: [(Self, &str, &str); 8] = [
+    pub const ALL: [(Self, &str, &str); 7] = [
         (Self::Skipped, "skipped", "Skipped because of a problem"),
         (Self::Combined, "combined", "Repeated address, combined"),
         (Self::Unsubscribed, "unsubscribed", "Unsubscribed in the file"),
         (Self::Bounced, "bounced", "Bounced in the file"),
         (Self::NotSubscribed, "not_subscribed", "Details only, without consent"),
-        (Self::Undecided, "undecided", "No consent until a column is mapped or ignored"),
         (Self::OptOutKept, "opt_out_kept", "Already unsubscribed or bounced in Baton"),
         (Self::Subscribed, "subscribed", "Subscribed"),
     ];
@@ -138,12 +135,11 @@ impl<'i, W: Write> SkippedRows<'i, W> {
     /// Writes the header, after the byte order mark that Excel needs.
     pub fn new(import: &'i ContactImport, mut out: W) -> io::Result<Self> {
         out.write_all("\u{feff}".as_bytes())?;
-        let columns: Vec<_> = import
-            .columns()
-            .into_iter()
-            .map(|column| column.name.as_str())
-            .filter(|name| !Self::OWN_COLUMNS.contains(name))
-            .collect();
+        let mut columns = Vec::new();
+        for column in import.files.iter().flat_map(|file| &file.columns).filter(|column| !column.is_nested) {
+            let name = column.name.as_str();
+            columns.extend((!columns.contains(&name) && !Self::OWN_COLUMNS.contains(&name)).then_some(name));
+        }
         let mut writer = csv::WriterBuilder::new().flexible(true).quote_style(csv::QuoteStyle::Always).from_writer(out);
         writer.write_record(Self::OWN_COLUMNS.iter().chain(&columns).map(|name| as_text((*name).to_owned())))?;
         writer.flush()?;
@@ -155,11 +151,18 @@ impl<'i, W: Write> SkippedRows<'i, W> {
         let file = &self.import.files[*file];
         // A row's own status columns still apply, so they need no help.
         let neutral = file.position(&ContactField::Status).map(|_| ContactStatus::Subscribed);
-        let status = file.statuses(cells).pop_last().or(neutral).map_or("", ContactStatus::name);
+        let status = match file.statuses(cells).pop_last().or(neutral) {
+            // In the export of some products, the word means less.
+            Some(status @ ContactStatus::Subscribed) if file.meaning(status.name()) != Some(status) => "yes",
+            status => status.map_or("", ContactStatus::name),
+        };
         let own = [file.name.clone(), cells.line.to_string(), problem.to_owned(), status.to_owned()];
         let original =
             self.columns.iter().map(|name| file.find(name).map_or_default(|column| cells.text(column).into_owned()));
-        let surplus = (file.columns.len()..cells.values.len()).map(|column| cells.text(column).into_owned());
+        let width = file.columns.iter().filter(|column| !column.is_nested).count();
+        let surplus = (width..cells.values.len())
+            .filter(|_| cells.problem.is_some())
+            .map(|column| cells.text(column).into_owned());
         self.writer.write_record(own.into_iter().chain(original).chain(surplus).map(as_text))?;
         self.writer.flush()
     }

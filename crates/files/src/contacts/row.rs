@@ -1,21 +1,20 @@
 //! Parses one row of a file into a contact.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use baton_model::profile::ALL_TOPICS;
 use baton_model::tags::TAGS_TRAIT;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
+use super::permission::{PermissionValue, is_about_leaving};
 use super::suggestion::is_phone;
 use super::vendor::contains;
-use super::{ColumnQuestion, ContactField, ContactFile, ContactStatus, PermissionHint, RowCells, RowOutcome};
-use crate::cell::{
-    CellError, CellType, ColumnContext, ColumnEvidence, boolean, email, is_non_text_null_marker, is_null_marker,
-    unwrap_cell,
-};
+use super::{ContactColumn, ContactField, ContactFile, ContactStatus, RowCells, RowOutcome};
+use crate::cell::{CellError, CellType, boolean, email, is_non_text_null_marker, text, unwrap_cell};
 use crate::ids;
 
 #[derive(Debug, Default)]
@@ -25,8 +24,8 @@ pub(super) struct ContactRow {
     pub(super) customer_id: String,
     /// The id with its leading apostrophe, under which an import before data format 10 may have stored the customer.
     former_customer_id: String,
-    /// A column about which the user has not decided may say no.
-    is_doubtful: bool,
+    /// The answer about each topic that has a column.
+    topics: BTreeMap<String, bool>,
     declined_channels: BTreeSet<&'static str>,
     /// Whether they have agreed to SMS, if the file has a separate column for that.
     accepts_sms: Option<bool>,
@@ -47,7 +46,6 @@ impl ContactRow {
     /// The outcome as far as the file determines it.
     pub(super) fn outcome(&self) -> RowOutcome {
         match self.status() {
-            ContactStatus::Subscribed if self.is_doubtful => RowOutcome::Undecided,
             ContactStatus::Subscribed => RowOutcome::Subscribed,
             ContactStatus::NotSubscribed => RowOutcome::NotSubscribed,
             ContactStatus::Unsubscribed | ContactStatus::Complained => RowOutcome::Unsubscribed,
@@ -59,15 +57,14 @@ impl ContactRow {
     pub(super) fn sms_outcome(&self) -> RowOutcome {
         match self.accepts_sms.filter(|_| self.status().cause().is_none()) {
             None => self.outcome(),
-            Some(true) if self.is_doubtful => RowOutcome::Undecided,
             Some(true) => RowOutcome::Subscribed,
             Some(false) => RowOutcome::NotSubscribed,
         }
     }
 
-    /// Whether the row says no, or may say so.
+    /// Whether the row says no to anything.
     pub(super) fn has_refusal(&self) -> bool {
-        self.status().cause().is_some() || self.has_declined || self.is_doubtful
+        self.status().cause().is_some() || self.has_declined || self.topics.values().any(|is_wanted| !is_wanted)
     }
 
     pub(super) fn is_other_customer(&self, other: &Self) -> bool {
@@ -90,7 +87,9 @@ impl ContactRow {
             self.set_trait(name, value);
         }
         self.statuses.extend(other.statuses);
-        self.is_doubtful |= other.is_doubtful;
+        for (topic, is_wanted) in other.topics {
+            *self.topics.entry(topic).or_insert(true) &= is_wanted;
+        }
         self.declined_channels.extend(other.declined_channels);
         self.accepts_sms = self.accepts_sms.into_iter().chain(other.accepts_sms).min();
         self.has_declined |= other.has_declined;
@@ -100,12 +99,15 @@ impl ContactRow {
     }
 
     pub(super) fn into_pb(self) -> pb::Contact {
+        let topics = |answer: bool| self.topics.iter().filter(move |(_, it)| **it == answer).map(|(id, _)| id.clone());
+        let causes = self.statuses.iter().filter_map(|status| Some(status.cause()?.name().to_owned()));
         pb::Contact {
             subscribed: self.outcome() == RowOutcome::Subscribed,
             sms_subscribed: self.accepts_sms.map(|_| self.sms_outcome() == RowOutcome::Subscribed),
             former_customer_id: if self.customer_id.is_empty() { String::new() } else { self.former_customer_id },
             declined_channels: self.declined_channels.into_iter().map(str::to_owned).collect(),
-            opt_outs: self.statuses.iter().filter_map(|status| Some(status.cause()?.name().to_owned())).collect(),
+            opt_outs: causes.chain(topics(false).map(|id| format!("topic:{id}"))).collect(),
+            topics: topics(true).collect(),
             email: self.email,
             customer_id: self.customer_id,
             traits_json: Value::Object(self.traits).to_string(),
@@ -141,12 +143,9 @@ impl RowCells {
 impl ContactFile {
     /// The values in a row's status columns that must have a [meaning](Self::meaning), each with its column.
     pub fn status_values(&self, row: &RowCells) -> Vec<(usize, String)> {
-        let columns = self
-            .columns
-            .iter()
-            .zip(&row.values)
-            .enumerate()
-            .filter(|(_, (column, _))| matches!(column.field, ContactField::Status | ContactField::Unsubscribed));
+        let columns = self.columns.iter().zip(&row.values).enumerate().filter(|(_, (column, _))| {
+            matches!(column.field, ContactField::Status | ContactField::Unsubscribed | ContactField::Topic(_))
+        });
         let values = columns.flat_map(|(index, (_, cell))| list(cell).into_iter().map(move |value| (index, value)));
         values
             .filter(|(_, value)| !is_non_text_null_marker(value) && !contains(&self.vendor.sms_values, value))
@@ -155,7 +154,7 @@ impl ContactFile {
 
     /// All statuses that the file gives a row.
     pub fn statuses(&self, row: &RowCells) -> BTreeSet<ContactStatus> {
-        if row.values.len() != self.columns.len() {
+        if !self.fits(row) {
             let words = row
                 .values
                 .iter()
@@ -168,6 +167,10 @@ impl ContactFile {
             statuses.extend(match (&self.columns[index].field, self.meaning(&value)) {
                 (ContactField::Unsubscribed, Some(ContactStatus::Subscribed)) => Some(ContactStatus::Unsubscribed),
                 (ContactField::Unsubscribed, Some(ContactStatus::NotSubscribed)) => None,
+                (ContactField::Topic(id), _) => {
+                    let has_left = id == ALL_TOPICS && self.wants_topic(&self.columns[index], &value) == Some(false);
+                    has_left.then_some(ContactStatus::Unsubscribed)
+                }
                 (_, status) => status,
             });
         }
@@ -183,6 +186,7 @@ impl ContactFile {
             // Subscribers have a date of consent, if the export has such dates.
             let mut dates = self.cells_of(row, &ContactField::ConsentTime).peekable();
             let lacks_date = dates.peek().is_some() && !dates.any(has_time);
+            statuses.extend((lacks_date && self.vendor.consent_needs_time).then_some(ContactStatus::NotSubscribed));
             statuses.extend(self.default_status.filter(|status| *status != ContactStatus::Subscribed || !lacks_date));
         }
         statuses.extend(self.least_status);
@@ -212,18 +216,22 @@ impl ContactFile {
     pub fn identifier(&self, row: &RowCells, column: usize) -> Result<Option<String>, CellError> {
         let Some(mut mapping) = self.import.options.columns.get(column).cloned() else { return Ok(None) };
         mapping.cell_type = mapping.cell_type.filter(|reading| *reading == CellType::Verbatim).or(Some(CellType::Id));
-        let cell = &*unguarded(&row.values[column], mapping.cell_type);
-        if let Some(integer) = ids::integer(cell) {
-            if self.import.options.file.integer_ids {
-                return Ok(Some(text(&integer).into_owned()));
-            }
-            // The zero after the point would become a digit, giving a different phone number.
-            return Err(CellError::FloatId { text: text(cell).into_owned() });
-        }
-        let value = self.import.read(&mapping, cell, &|| self.import.column_evidence(column))?;
+        mapping.inferred_type = None;
+        let value = self.import.read(&mapping, &row.values[column], &|| self.import.column_evidence(column))?;
         let value = value.map(|value| text(&value).into_owned());
         value.iter().try_for_each(|id| ids::check_decoded(id))?;
         Ok(value)
+    }
+
+    /// The address in a column, without a display name.
+    pub fn recipient(&self, row: &RowCells, column: usize) -> Result<Option<String>, CellError> {
+        Ok(self.identifier(row, column)?.map(|written| email::parse(&written).unwrap_or(written)))
+    }
+
+    /// Whether a row has one cell for each column.
+    fn fits(&self, row: &RowCells) -> bool {
+        let has_nested = self.columns.last().is_some_and(|column| column.is_nested);
+        row.values.len() == self.columns.len() && !(has_nested && row.problem.is_some())
     }
 
     /// The row's email address, or the digits of its phone number.
@@ -282,7 +290,7 @@ impl ContactFile {
         }
         for column in 0..self.columns.len() {
             let read = self.read_into(&mut contact, row, column);
-            if !is_opt_out && !contact.has_declined {
+            if !contact.has_refusal() {
                 read?;
             }
         }
@@ -325,6 +333,9 @@ impl ContactFile {
                     contact.traits.entry(name).or_insert(value);
                 }
             }
+            ContactField::Trait(name) if name == TAGS_TRAIT => {
+                contact.set_trait(name.clone(), list(&row.values[column]).into());
+            }
             ContactField::Phone => self.read_phone(contact, row, column)?,
             ContactField::Trait(name) if name == "phone" => self.read_phone(contact, row, column)?,
             ContactField::Trait(name) => {
@@ -354,33 +365,19 @@ impl ContactFile {
 
     fn value(&self, row: &RowCells, column: usize) -> Result<Option<Value>, CellError> {
         let proofs = || self.import.column_evidence(column).or_order(self.day_order);
-        let mapping = &self.import.options.columns[column];
-        let cell = &*unguarded(&row.values[column], mapping.cell_type);
-        // A cell that does not fit a type which the user has not asked for stays text.
-        if let Some(cell_type) = self.columns[column].inferred_type {
-            let zone = self.import.options.file.timezone.as_ref();
-            let context = ColumnContext {
-                name: &mapping.source,
-                zone,
-                assumes_decimal_point: false,
-                evidence: &ColumnEvidence::default,
-            };
-            if let Ok(value) = cell_type.read(cell, &context) {
-                return Ok(value);
-            }
-        }
-        self.import.read(mapping, cell, &proofs)
+        self.import.read(&self.import.options.columns[column], &row.values[column], &proofs)
     }
 
-    /// Reads the columns about other channels, and those about which the user has not decided.
+    /// Reads the columns about other channels, and about topics.
     fn read_other_permissions(&self, contact: &mut ContactRow, row: &RowCells) {
         for (column, cell) in self.columns.iter().zip(&row.values) {
-            let may_be_no = |hint: PermissionHint| hint.may_be_no(self.permission_value(&text(cell)));
-            let has_not_agreed = || !text(cell).is_empty() && may_be_no(PermissionHint::Agreement);
+            let value = || self.permission_value(&text(cell));
+            let has_not_agreed = || !text(cell).is_empty() && !value().is_agreement();
+            let has_refused = || !matches!(value(), PermissionValue::Answer(false) | PermissionValue::Empty);
             contact.declined_channels.extend(match column.field {
                 ContactField::SmsStatus if has_not_agreed() => Some("sms"),
                 ContactField::WhatsappStatus if has_not_agreed() => Some("whatsapp"),
-                ContactField::SmsUnsubscribed if may_be_no(PermissionHint::Refusal) => Some("sms"),
+                ContactField::SmsUnsubscribed if has_refused() => Some("sms"),
                 ContactField::Unsubscribed
                     if list(cell).iter().any(|value| contains(&self.vendor.sms_values, value)) =>
                 {
@@ -388,13 +385,13 @@ impl ContactFile {
                 }
                 _ => None,
             });
-            contact.is_doubtful |= match column.question {
-                Some(ColumnQuestion::Permission(hint @ PermissionHint::Words)) => {
-                    list(cell).iter().any(|item| hint.may_be_no(self.permission_value(item)))
+            if let ContactField::Topic(id) = &column.field
+                && id != ALL_TOPICS
+            {
+                for is_wanted in list(cell).iter().filter_map(|answer| self.wants_topic(column, answer)) {
+                    *contact.topics.entry(id.clone()).or_insert(true) &= is_wanted;
                 }
-                Some(ColumnQuestion::Permission(hint)) => may_be_no(hint),
-                _ => false,
-            };
+            }
         }
         contact.accepts_sms = if contact.declined_channels.contains("sms") {
             Some(false)
@@ -403,29 +400,18 @@ impl ContactFile {
             self.cells_of(row, &ContactField::SmsStatus).map(|cell| may_subscribe && !text(cell).is_empty()).min()
         };
     }
-}
 
-/// Removes the apostrophe that keeps a spreadsheet from reading digits as a number, unless the column is `:text`.
-fn unguarded(cell: &Value, cell_type: Option<CellType>) -> Cow<'_, Value> {
-    match cell.as_str().and_then(guarded_digits).filter(|_| cell_type != Some(CellType::Verbatim)) {
-        Some(digits) => Cow::Owned(digits.into()),
-        None => Cow::Borrowed(cell),
-    }
-}
-
-fn guarded_digits(text: &str) -> Option<&str> {
-    let is_digits = |rest: &&str| {
-        rest.contains(|sign: char| sign.is_ascii_digit())
-            && !rest.contains(|sign: char| sign.is_lowercase() || sign == '\'')
-    };
-    text.trim().strip_prefix('\'').filter(is_digits)
-}
-
-pub(super) fn text(cell: &Value) -> Cow<'_, str> {
-    match cell {
-        Value::String(text) => Some(unwrap_cell(text)).filter(|text| !is_null_marker(text)).unwrap_or_default().into(),
-        Value::Null => "".into(),
-        other => other.to_string().into(),
+    /// Returns the answer that a value in the column of a topic gives. A word such as `pending` gives none, and neither
+    /// does a no in a column about leaving.
+    fn wants_topic(&self, column: &ContactColumn, value: &str) -> Option<bool> {
+        let meaning = self.meaning(value)?;
+        let answer = boolean::parse(value);
+        match meaning {
+            _ if meaning.cause().is_some() => Some(false),
+            _ if is_about_leaving(&column.name) => (answer == Some(true)).then_some(false),
+            ContactStatus::Subscribed => Some(true),
+            _ => answer.filter(|is_yes| !is_yes),
+        }
     }
 }
 

@@ -2,40 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use super::permission::{PermissionHint, PermissionValue, words};
+use baton_model::language::Language;
+use baton_model::time::zone;
+
+use super::permission::{PermissionHint, PermissionValue, is_about_preferences};
 use super::row::list;
-use super::vendor::{GENERIC, fold};
-use super::{ColumnQuestion, ContactColumn, ContactField, ContactFile, ContactStatus};
-use crate::cell::{CellType, email};
-use crate::{ColumnMapping, RowFormat};
-
-/// The digits under a header with one of these parts are a phone number.
-const PHONE_PARTS: [&str; 7] = ["phone", "mobil", "cell", "telef", "handy", "msisdn", "whatsapp"];
-
-/// The digits under a header with one of these words, or with one of these parts, are no quantity.
-const CODE_WORDS: [&str; 17] = [
-    "id",
-    "ids",
-    "uid",
-    "no",
-    "nr",
-    "number",
-    "ref",
-    "reference",
-    "sku",
-    "tel",
-    "fax",
-    "sms",
-    "plz",
-    "cp",
-    "cap",
-    "name",
-    "version",
-];
-const CODE_PARTS: [&str; 7] = ["zip", "postal", "postleit", "code", "nummer", "address", "userid"];
+use super::vendor::GENERIC;
+use super::{ContactColumn, ContactField, ContactFile, ContactStatus};
+use crate::cell::CellType;
+use crate::column_reader::ColumnSample;
+use crate::names::{PHONE_PARTS, fold, words};
+use crate::{ColumnMapping, ColumnQuestion};
 
 impl ContactFile {
-    pub(super) fn map_columns(&mut self, mappings: &[ColumnMapping]) -> Result<(), String> {
+    pub(super) fn map_columns(&mut self, mappings: &[ColumnMapping], samples: &[ColumnSample]) -> Result<(), String> {
         let mut chosen = BTreeMap::new();
         for mapping in mappings {
             let field = ContactField::try_from(mapping.field())?;
@@ -44,46 +24,92 @@ impl ContactFile {
         let chosen_address = [ContactField::Email, ContactField::Phone].into_iter().find_map(|wanted| {
             chosen.iter().find(|(_, (field, _))| *field == wanted).map(|(index, _)| (*index, wanted.clone()))
         });
-        let address = chosen_address.or_else(|| self.suggest_address());
+        let candidates: Vec<_> = self.address_columns(false).filter(|index| !chosen.contains_key(index)).collect();
+        let address = chosen_address.or_else(|| self.suggest_address(&candidates));
         let is_phone_list = matches!(address, Some((_, ContactField::Phone)));
         let has_id = chosen.values().any(|(field, _)| *field == ContactField::CustomerId);
         let vendor_decides = !is_phone_list && self.has_permission_of_vendor();
         for index in 0..self.columns.len() {
             let column = &self.columns[index];
-            let (mut suggested, question) = self.suggest(column, vendor_decides, is_phone_list);
+            let (mut suggested, mut question) = self.suggest(column, vendor_decides, is_phone_list);
             match (&suggested, &address) {
-                (_, Some((position, field))) if *position == index => suggested = field.clone(),
+                (_, Some((position, field))) if *position == index => (suggested, question) = (field.clone(), None),
+                (_, None) if candidates.contains(&index) => question = Some(ColumnQuestion::Address),
+                _ if self.has_nested_columns(index) && is_about_preferences(&column.name) => {
+                    (suggested, question) = (ContactField::Ignore, None);
+                }
                 (ContactField::Email, _) => suggested = ContactField::Ignore,
                 (ContactField::CustomerId, _) if has_id || self.position(&ContactField::CustomerId).is_some() => {
                     suggested = ContactField::trait_for(&column.name);
                 }
                 _ => {}
             }
-            if matches!(suggested, ContactField::Trait(_)) && !chosen.contains_key(&index) {
-                self.infer_type(index, question);
-            }
-            let (field, reading) = chosen.remove(&index).unwrap_or((suggested, None));
-            self.import.options.columns[index].cell_type = match field {
-                ContactField::Email => Some(CellType::Email),
-                ContactField::CustomerId => reading.or(Some(CellType::Id)),
-                _ if field.is_time() => Some(CellType::Time(match reading {
-                    Some(CellType::Time(order) | CellType::Date(order)) => order,
-                    _ => None,
-                })),
-                _ => reading,
-            };
-            self.columns[index].field = field;
+            let column = &mut self.columns[index];
+            (column.field, column.question) =
+                chosen.get(&index).map_or((suggested, question), |it| (it.0.clone(), None));
+        }
+        if !is_phone_list {
+            self.use_other_spellings(|index| !chosen.contains_key(&index));
+        }
+        for (index, sample) in samples.iter().enumerate() {
+            self.set_type(index, chosen.get(&index).and_then(|(_, cell_type)| *cell_type), sample);
         }
         Ok(())
     }
 
-    fn suggest_address(&self) -> Option<(usize, ContactField)> {
+    /// Gives a trait that Baton reads to a column that spells it differently, unless another column has it.
+    fn use_other_spellings(&mut self, is_open: impl Fn(usize) -> bool) {
+        for (field, names) in &GENERIC.other_spellings {
+            let is_free = |index: &usize| {
+                let ContactColumn { name, field, question, .. } = &self.columns[*index];
+                is_open(*index) && question.is_none() && *field == ContactField::trait_for(name)
+            };
+            let found = names.iter().filter_map(|name| self.find(name)).find(is_free);
+            let is_taken = self.columns.iter().any(|column| column.field == *field && !column.examples.is_empty());
+            if let Some(index) = found.filter(|_| !is_taken) {
+                self.columns[index].field = field.clone();
+            }
+        }
+    }
+
+    /// Sets how a column is read, by its field and by the type that the user has `chosen` for it.
+    fn set_type(&mut self, index: usize, chosen: Option<CellType>, sample: &ColumnSample) {
+        let ContactColumn { name: header, field, examples, question, .. } = &mut self.columns[index];
+        let cell_type = match (&*field, chosen) {
+            (ContactField::Email, _) => Some(CellType::Email),
+            (ContactField::CustomerId, _) => chosen.or(Some(CellType::Id)),
+            (_, Some(CellType::Time(order) | CellType::Date(order))) if field.is_time() => Some(CellType::Time(order)),
+            _ if field.is_time() => Some(CellType::Time(None)),
+            _ => chosen,
+        };
+        self.import.options.columns[index].cell_type = cell_type;
+        let ContactField::Trait(name) = field else { return };
+        self.import.options.columns[index] =
+            ColumnMapping { cell_type, ..ColumnMapping::for_column(name.clone(), header) };
+        if question.is_some() || cell_type.is_some() {
+            return;
+        }
+        *question = match name.as_str() {
+            "timezone" => examples.iter().any(|it| zone(it).is_none()).then_some(ColumnQuestion::UnknownZones),
+            "language" | "locale" => examples
+                .iter()
+                .any(|it| Language::from_locale(it).is_none())
+                .then_some(ColumnQuestion::UnknownLanguages),
+            _ => self.import.infer_type(index, sample, self.day_order),
+        };
+    }
+
+    /// Chooses the column of addresses, unless there are several `candidates` and no header decides among them.
+    fn suggest_address(&self, candidates: &[usize]) -> Option<(usize, ContactField)> {
         let mostly = |column: &ContactColumn, is_address: fn(&str) -> bool| {
             2 * column.examples.iter().filter(|value| is_address(value)).count() > column.examples.len()
         };
         let position = |is_match: &dyn Fn(&ContactColumn) -> bool| self.columns.iter().position(is_match);
         let named = position(&|column| self.known_field(&column.name) == Some(ContactField::Email));
-        let email = named.or_else(|| position(&|column| mostly(column, |value| email::parse(value).is_some())));
+        if named.is_none() && candidates.len() > 1 {
+            return None;
+        }
+        let email = named.or(candidates.first().copied());
         let phone = || {
             position(&|column| {
                 let name = fold(&column.name);
@@ -128,6 +154,13 @@ impl ContactFile {
             mentions("sms") || mentions("phone") || words(name).iter().any(|word| word == "text" || word == "texts");
         let is_other_channel = (is_sms || mentions("whatsapp") || mentions("push")) && !mentions("mail");
         let has_dates = values.contains(&PermissionValue::Date);
+        let is_named_after_topic = hint.is_none()
+            && values.iter().any(|value| matches!(value, PermissionValue::Answer(_)))
+            && self.topics.iter().any(|topic| fold(topic) == fold(name));
+        if hint == Some(PermissionHint::Topics) || is_named_after_topic || (column.is_nested && !values.is_empty()) {
+            let hint = hint.filter(|it| *it == PermissionHint::Refusal).unwrap_or(PermissionHint::Topics);
+            return (ContactField::trait_for(name), Some(ColumnQuestion::Permission(hint)));
+        }
         let field = match hint.filter(|_| is_other_channel) {
             Some(PermissionHint::Agreement) if has_dates => None,
             Some(PermissionHint::Agreement) if is_phone_list && is_sms => Some(ContactField::Status),
@@ -161,32 +194,6 @@ impl ContactFile {
         }
         values
     }
-
-    fn infer_type(&mut self, index: usize, question: Option<ColumnQuestion>) {
-        let column = &mut self.columns[index];
-        let folded = fold(&column.name);
-        let is_code = !folded.starts_with("numberof")
-            && !folded.starts_with("noof")
-            && !folded.contains("cancel")
-            && (words(&column.name).iter().any(|word| CODE_WORDS.contains(&word.as_str()))
-                || CODE_PARTS.iter().chain(&PHONE_PARTS).any(|part| folded.contains(part)));
-        // JSON has its own numbers, so digits in a string are meant as text.
-        let keeps_digits = is_code || matches!(self.import.table, RowFormat::Json);
-        column.question = question;
-        match column
-            .inference
-            .result(self.day_order, self.import.assumes_decimal_point())
-            .filter(|_| question.is_none())
-        {
-            None => {}
-            Some((CellType::Number(_), _)) if keeps_digits => {}
-            Some((CellType::Date(_), _)) if column.inference.lacks_years() && !folded.contains("birth") => {}
-            Some((cell_type, false)) => column.inferred_type = Some(cell_type),
-            Some((CellType::Number(_), true)) => column.question = Some(ColumnQuestion::DecimalSign),
-            Some((CellType::Date(_), true)) => column.question = Some(ColumnQuestion::DayOrder("date")),
-            Some((_, true)) => column.question = Some(ColumnQuestion::DayOrder("time")),
-        }
-    }
 }
 
 /// The field that a common header or a column of statuses stands for.
@@ -196,7 +203,7 @@ fn suggest_generic(header: &str, hint: Option<PermissionHint>, values: &[Permiss
     let has_only_answers = has_statuses && values.iter().all(|value| matches!(value, Answer(_)));
     let has_dates =
         values.iter().any(|value| *value != Empty) && values.iter().all(|value| matches!(value, Date | Number | Empty));
-    let has_opt_outs = has_statuses && values.iter().any(|value| PermissionHint::Words.may_be_no(*value));
+    let has_opt_outs = has_statuses && values.iter().any(|value| value.is_opt_out());
     let has_subscribers = values.iter().any(|value| matches!(value, Answer(true) | Status(ContactStatus::Subscribed)));
     match GENERIC.field(header) {
         None if has_only_answers && hint == Some(PermissionHint::Refusal) && GENERIC.names_opt_out(header) => {
@@ -208,8 +215,7 @@ fn suggest_generic(header: &str, hint: Option<PermissionHint>, values: &[Permiss
         Some(ContactField::Status) if has_dates && values.contains(&Date) => Some(ContactField::ConsentTime),
         None if has_opt_outs && has_subscribers && hint != Some(PermissionHint::Refusal) => Some(ContactField::Status),
         None if has_opt_outs
-            && (hint == Some(PermissionHint::Words)
-                || values.iter().all(|value| PermissionHint::Words.may_be_no(*value))) =>
+            && (hint == Some(PermissionHint::Words) || values.iter().all(|value| value.is_opt_out())) =>
         {
             Some(ContactField::Reason)
         }

@@ -6,8 +6,8 @@ use std::io::{Cursor, Write as _};
 use baton_wire::pb::v1 as pb;
 use futures::executor::block_on;
 
-use super::{ColumnQuestion, ContactImport, ContactSettings, ContactStatus, ImportLimits, SkippedRows};
-use crate::{ImportOpenError, InputFile};
+use super::{ContactImport, ContactSettings, ContactStatus, ImportLimits, SkippedRows};
+use crate::{ColumnQuestion, ImportOpenError, InputFile};
 
 fn open(name: &str, bytes: &[u8], status: Option<ContactStatus>) -> Result<ContactImport, ImportOpenError> {
     let file = InputFile::in_memory(name, bytes.to_vec().into());
@@ -130,7 +130,7 @@ fn no_export_subscribes_somebody_whom_it_marks_as_a_no() {
         let (name, text) = export.split_once('\n').unwrap();
         // This is the option that Baton advises for a file which does not say who is subscribed.
         let import = open("list.csv", text.as_bytes(), Some(ContactStatus::Subscribed)).unwrap();
-        let is_refused = !import.unknown_values().is_empty();
+        let is_refused = !import.unknown_values().is_empty() || import.undecided_column().is_some();
         let is_asked = is_refused || import.columns().iter().any(|column| column.question.is_some());
         let sent = if is_refused { Vec::new() } else { run(&import).0 };
         let subscribed = |start| sent.iter().filter(|line| line.starts_with(start) && line.contains("|yes|")).count();

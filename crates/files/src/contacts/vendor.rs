@@ -5,12 +5,16 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::{ContactField, ContactStatus};
+use crate::names::fold;
 
 /// Applies to every file, after the mapping of its vendor.
 pub(super) static GENERIC: LazyLock<Vendor> = LazyLock::new(|| Vendor::parse(include_str!("mappings/generic.toml")));
 
-static VENDORS: LazyLock<[Vendor; 11]> = LazyLock::new(|| {
+static VENDORS: LazyLock<[Vendor; 14]> = LazyLock::new(|| {
     [
+        include_str!("mappings/customer-io.toml"),
+        include_str!("mappings/braze.toml"),
+        include_str!("mappings/constant-contact.toml"),
         include_str!("mappings/mailchimp.toml"),
         include_str!("mappings/klaviyo.toml"),
         include_str!("mappings/brevo.toml"),
@@ -34,6 +38,8 @@ pub(super) struct Vendor {
     pub(super) note: String,
     /// An ambiguous date begins with its day.
     pub(super) day_first: bool,
+    /// A row has agreed only if its column of consent times has one, whatever status the user gives the file.
+    pub(super) consent_needs_time: bool,
     /// A file is this vendor's if it has all columns of one of these lists.
     recognised_by: Vec<Vec<String>>,
     /// The status of every row, by the first of these words that is in the file's name.
@@ -45,6 +51,8 @@ pub(super) struct Vendor {
     /// A column of yes and no is an opt-out if its name ends with one of these.
     opt_out_endings: Vec<String>,
     pub(super) columns: BTreeMap<ContactField, Vec<String>>,
+    /// The headers that give a field, best first, if no other column does.
+    pub(super) other_spellings: BTreeMap<ContactField, Vec<String>>,
     values: BTreeMap<ContactStatus, Vec<String>>,
 }
 
@@ -88,10 +96,6 @@ impl Vendor {
     fn parse(text: &str) -> Self {
         toml::from_str(text).expect("a test reads every mapping")
     }
-}
-
-pub(super) fn fold(text: &str) -> String {
-    text.chars().filter(|sign| sign.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
 pub(super) fn contains(names: &[String], wanted: &str) -> bool {

@@ -1,11 +1,15 @@
 //! The page of an import.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use baton_files::contacts::{ContactColumn, ContactField, ContactImport, ContactStatus, RowOutcome};
+use baton_files::ColumnSummary;
+use baton_files::contacts::{ContactField, ContactImport, ContactStatus, RowOutcome};
+use baton_model::profile::ALL_TOPICS;
+use baton_model::tags::TAGS_TRAIT;
 use baton_wire::pb::v1 as pb;
 use maud::{Html, html};
 
 use super::{BYTES_MAX, ImportResults, METHOD, TOO_LARGE};
+use crate::api::display_name;
 use crate::components::forms::{document_select, input_name};
 use crate::components::text::{count_with_noun, number, prose};
 use crate::editor::defaults::SMS;
@@ -23,7 +27,6 @@ const ENCODINGS: [(&str, &str); 5] = [
     ("shift_jis", "Japanese (Shift JIS)"),
 ];
 const DATES: [(&str, &str); 3] = [("", "Detect"), ("dmy", "Day first"), ("mdy", "Month first")];
-const TAGS: [(&str, &str); 2] = [("", "Keep, and add the file’s"), ("replace", "Replace with the file’s")];
 const TYPES: [(&str, &str); 7] = [
     ("number", "a number"),
     ("number-point", "a number with a decimal point"),
@@ -101,13 +104,10 @@ pub(super) fn choices(
                     @for column in import.columns() {
                         div.row.mapping {
                             b { bdi { (column.name) } }
-                            bdi.excerpt { (column.examples[..column.examples.len().min(3)].join(" · ")) }
-                            (field(column, form))
+                            bdi.excerpt { (column.shown_examples()) }
+                            (field(&column, form, documents))
                         }
-                        (question(column))
-                    }
-                    @if import.has(&ContactField::Tags) {
-                        label { "Tags of known customers" select name="tags" { (options(form.get("tags"), TAGS)) } }
+                        (question(&column))
                     }
                     div.row { @for (value, status) in &import.values {
                         label {
@@ -182,7 +182,7 @@ pub(super) fn results(import: &ContactImport, results: &ImportResults, is_dry_ru
                 p.finding.wait { "Replacing removes " (count_with_noun(report.tags_removed, "tag")) " from known customers." }
             }
             @if !is_dry_run {
-                @for column in import.columns() { (question(column)) }
+                @for column in import.columns() { (question(&column)) }
                 p.hint { "An operator can undo its consent and opt-outs by its name, " code { bdi { (import.name) } } "." }
             }
             @for note in import.notes() { p.finding.wait { (note) } }
@@ -219,34 +219,44 @@ fn permission(import: &ContactImport, form: &PageUrl, documents: &[pb::Definitio
     }
 }
 
-fn question(column: &ContactColumn) -> Html {
+fn question(column: &ColumnSummary) -> Html {
     html! { @if let Some(question) = column.question {
         p.finding.wait { "The column “" bdi { (column.name) } "” " (question.explanation()) "." }
     } }
 }
 
-fn field(column: &ContactColumn, form: &PageUrl) -> Html {
+fn field(column: &ColumnSummary, form: &PageUrl, documents: &[pb::Definition]) -> Html {
     let name = input_name("column", &column.name);
-    let mut suggested = column.field.to_string();
+    let mut suggested = column.field.clone();
     let own = ContactField::trait_for(&column.name);
     let mut all: Vec<_> =
         ContactField::NAMED.iter().map(|(_, name, label)| ((*name).to_owned(), (*label).to_owned())).collect();
-    for field in ["first_name", "last_name", "phone"].map(ContactField::trait_for).iter().chain([&column.field, &own]) {
-        if let ContactField::Trait(name) = field
-            && all.iter().all(|(known, _)| *known != field.to_string())
-        {
-            all.push((field.to_string(), format!("Trait “{name}”")));
+    let topics =
+        documents.iter().filter(|document| document.kind == "Topic").map(|it| ContactField::Topic(it.id.clone()));
+    let traits = ["first_name", "last_name", "phone", "timezone", "language"].map(ContactField::trait_for);
+    for field in topics.chain(traits).chain(column.field.clone().try_into().ok()).chain([own.clone()]) {
+        let label = match &field {
+            ContactField::Topic(id) if id == ALL_TOPICS => "Unsubscribed, if no".to_owned(),
+            ContactField::Topic(id) => format!("Gets the topic “{}”", display_name(documents, "Topic", id)),
+            ContactField::Trait(name) if name == TAGS_TRAIT => "Tags, in place of the customer’s".to_owned(),
+            ContactField::Trait(name) => format!("Trait “{name}”"),
+            _ => continue,
+        };
+        if all.iter().all(|(known, _)| *known != field.to_string()) {
+            all.push((field.to_string(), label));
         }
     }
     if let ContactField::Trait(name) = &own {
         all.extend(TYPES.map(|(reading, label)| (format!("{own}:{reading}"), format!("Trait “{name}”, as {label}"))));
     }
     // The form sends every choice back, so an open question and an inferred type need one that decides nothing.
-    if column.question.is_some() || column.type_name().is_some() {
+    if column.question.is_some() || column.inferred_type.is_some() {
         let name = std::mem::take(&mut suggested).replacen("traits.", "", 1);
-        let label = column
-            .type_name()
-            .map_or_else(|| "Choose…".to_owned(), |kind| format!("Trait “{name}”, detected as a {kind}"));
+        let label = match column.inferred_type {
+            Some("bool") => format!("Trait “{name}”, detected as yes or no"),
+            Some(kind) => format!("Trait “{name}”, detected as a {kind}"),
+            None => "Choose…".to_owned(),
+        };
         all.insert(0, (String::new(), label));
     }
     let chosen = Some(form.get(&name)).filter(|chosen| !chosen.is_empty()).unwrap_or(&suggested);

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::{item_pages, remove, send};
 
+use crate::verbs::columns;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The most bytes of the file per call. It is an eighth of the request limit, because a request repeats the column
@@ -32,8 +33,8 @@ pub struct CatalogUploadArgs {
     /// Column that contains the item IDs
     #[arg(long, value_name = "COLUMN", default_value = "id")]
     id: String,
-    /// Mapping of a column to a field, such as `price=Unit Price:number`; other columns become string fields named
-    /// after their headers
+    /// Mapping of a column to a field, such as `price=Unit Price:number`; other columns become fields named after their
+    /// headers
     #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = ColumnMapping::for_item)]
     columns: Vec<ColumnMapping>,
     /// Treat the file as the whole catalog, and remove items and fields that are not in it
@@ -49,10 +50,10 @@ struct UploadTally {
     accepted: BTreeSet<String>,
     /// The line number and message of each problem.
     problems: Vec<(u64, String)>,
-    /// A warning about the first id that is written as a float.
-    warning: Option<String>,
     /// A warning about the first id that is repeated.
     repetition: Option<String>,
+    /// The open questions about columns.
+    questions: Vec<String>,
     removed: usize,
     /// The number of items in the catalog.
     count: u32,
@@ -64,6 +65,7 @@ impl CatalogUploadArgs {
             ImportOptions { columns: self.columns.clone(), constants: Vec::new(), file: self.file_options.clone() };
         let import = FileImport::for_items(&self.file, &self.id, options).map_err(|error| match error {
             ImportOpenError::File(error) => CliError::file(&self.file, &error),
+            error @ ImportOpenError::Ambiguous(_) => error.into(),
             error => {
                 let advice = "use --id to name the column with the item IDs, and --map for other columns";
                 CliError::new(CliExit::Refused, error.to_string(), advice)
@@ -78,9 +80,6 @@ impl CatalogUploadArgs {
             match item {
                 Ok(mut item) => {
                     bytes += item.bytes + item.fields.keys().map(String::len).sum::<usize>();
-                    let warning =
-                        || item.float_id_warning().map(|warning| format!("line {}: warning: {warning}", item.line));
-                    tally.warning = tally.warning.or_else(warning);
                     if ids.insert(item.id.clone()) {
                         batch.push(item);
                     } else {
@@ -111,7 +110,9 @@ impl CatalogUploadArgs {
         if self.replace && is_whole {
             self.remove_others(connection, &mut tally).await?;
         }
-        Ok(tally.into_output(&self.catalog, self.replace && !is_whole))
+        tally.questions = columns::questions(import.columns());
+        let output = tally.into_output(&self.catalog, self.replace && !is_whole);
+        Ok(CommandOutput { text: format!("{}\n\n{}", columns::table(import.columns()), output.text), ..output })
     }
 
     async fn send(
@@ -169,7 +170,8 @@ impl UploadTally {
             // Writing to a string cannot fail.
             let _ = write!(text, "\nline {line}: {message}");
         }
-        let warnings: Vec<_> = self.warning.iter().chain(&self.repetition).collect();
+        let questions = self.questions.iter().map(|question| format!("warning: {question}"));
+        let warnings: Vec<_> = self.repetition.into_iter().chain(questions).collect();
         text.extend(warnings.iter().map(|warning| format!("\n{warning}")));
         if keeps_others {
             text.push_str("\nno items were removed: --replace needs a non-empty file in which every item is accepted");

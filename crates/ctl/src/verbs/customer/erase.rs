@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use baton_files::{FileImport, FileOptions, ImportOpenError, ImportOptions};
+use baton_files::{FileImport, FileOptions, ImportOpenError};
 use baton_model::plural::counted;
 use baton_model::text_id::CustomerId;
 use baton_wire::json;
@@ -237,22 +237,20 @@ impl CustomerEraseArgs {
 
     /// An erasure cannot be undone, so one invalid row refuses the whole file.
     fn read(&self, path: &Path) -> Result<BTreeSet<CustomerId>, CliError> {
-        let options = ImportOptions { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
-        let file = FileImport::for_items(path, &self.column, options).map_err(|error| match error {
-            ImportOpenError::File(error) => CliError::file(path, &error),
-            error => CliError::new(
-                CliExit::Refused,
-                error.to_string(),
-                "use --column to name the column with the customer IDs",
-            ),
-        })?;
+        let file =
+            FileImport::for_ids(path, &[&self.column], self.file_options.clone()).map_err(|error| match error {
+                ImportOpenError::File(error) => CliError::file(path, &error),
+                error => CliError::new(
+                    CliExit::Refused,
+                    error.to_string(),
+                    "use --column to name the column with the customer IDs",
+                ),
+            })?;
         let mut ids = BTreeSet::new();
         let mut problems = Vec::new();
-        for item in file.items().map_err(|error| CliError::file(path, &error))? {
-            let id = item.map_err(|error| (error.line, error.message)).and_then(|item| match item.float_id_warning() {
-                Some(message) => Err((item.line, message)),
-                None => CustomerId::new(item.id.trim()).map_err(|error| (item.line, error.to_string())),
-            });
+        for row in file.ids().map_err(|error| CliError::file(path, &error))? {
+            let id = row.map_err(|error| (error.line, error.message));
+            let id = id.and_then(|(line, ids)| CustomerId::new(&ids[0]).map_err(|error| (line, error.to_string())));
             match id {
                 Ok(id) => drop(ids.insert(id)),
                 Err((line, message)) => problems.push(format!("line {line}: {message}")),

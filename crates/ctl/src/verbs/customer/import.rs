@@ -4,18 +4,19 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use baton_files::contacts::{
-    ColumnQuestion, ContactColumn, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits,
-    PermissionHint, RowOutcome, SkippedRows, SourceRow,
+    ContactFile, ContactImport, ContactImportReport, ContactSettings, ContactStatus, ImportLimits, RowOutcome,
+    SkippedRows, SourceRow,
 };
-use baton_files::{ColumnMapping, FileOptions, ImportOpenError, InputFile};
+use baton_files::{ColumnMapping, FileOptions, InputFile};
 use baton_model::plural::counted;
 use baton_model::printable::one_line;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 
 use crate::progress_bar::ImportProgressBar;
-use crate::table::table;
 use crate::verbs::by::by;
+use crate::verbs::columns::{self, questions};
+use crate::verbs::paging::PAGE_SIZE;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The most skipped rows that are listed. `--skipped` writes all of them.
@@ -30,7 +31,8 @@ pub struct ImportContactsArgs {
     /// Show how the files are understood and what would change, without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Field for a column, such as `customer_id=No`, `traits.points=Points:number` or `ignore=Notes`
+    /// Field for a column, such as `customer_id=No`, `traits.points=Points:number`, `topic.offers=Offers` or
+    /// `ignore=Notes`
     #[arg(long = "map", value_name = "FIELD=COLUMN", value_parser = ColumnMapping::for_item)]
     columns: Vec<ColumnMapping>,
     /// Status of all rows: `subscribed`, `not-subscribed`, `unsubscribed`, `complained` or `bounced`; a stricter status
@@ -43,15 +45,12 @@ pub struct ImportContactsArgs {
     /// Purpose that the subscribers have consented to [default: the only purpose]
     #[arg(long = "purpose", value_name = "ID")]
     purposes: Vec<String>,
-    /// Topic to subscribe them to [default: the only opt-in topic, if there is one]
+    /// Topic to subscribe them to [default: the only opt-in topic, unless a column is mapped to a topic]
     #[arg(long = "topic", value_name = "ID")]
     topics: Vec<String>,
     /// Where they agreed, stored with their consent [default: the name of the file]
     #[arg(long, value_name = "TEXT")]
     source: Option<String>,
-    /// Add the file's tags to those that a customer has, instead of replacing them
-    #[arg(long)]
-    add_tags: bool,
     /// CSV file to write the skipped rows to, with their problems
     #[arg(long, value_name = "FILE")]
     skipped: Option<PathBuf>,
@@ -74,8 +73,11 @@ impl ImportContactsArgs {
                 "choose another name",
             ));
         }
-        let mut import = self.open()?;
         let client = connection.client();
+        let request =
+            pb::ListDefinitionsRequest { kind: "Topic".to_owned(), page_size: PAGE_SIZE, ..Default::default() };
+        let topics = client.ask(request, async |node, request| node.definitions().list(request).await).await?;
+        let mut import = self.open(topics.definitions.into_iter().map(|topic| topic.id).collect())?;
         let names = async || {
             client
                 .ask(pb::ListEventNamesRequest::default(), async |node, request| {
@@ -109,7 +111,6 @@ impl ImportContactsArgs {
             topics: self.topics.clone(),
             source: self.source.clone().unwrap_or_default(),
             dry_run: self.dry_run,
-            add_tags: self.add_tags,
             by: self.by.clone(),
             ..Default::default()
         };
@@ -120,7 +121,7 @@ impl ImportContactsArgs {
                 tonic::Code::InvalidArgument => CliError::new(
                     CliExit::Refused,
                     status.message(),
-                    "use --purpose and --topic, or `--status not-subscribed` to import no consent",
+                    "name published purposes and topics with --purpose, --topic and --map, or use `--status not-subscribed` to import no consent",
                 ),
                 _ => status.into(),
             })
@@ -133,23 +134,26 @@ impl ImportContactsArgs {
         Ok(CommandOutput { exit: if problems.is_empty() { CliExit::Success } else { CliExit::Incomplete }, ..output })
     }
 
-    fn open(&self) -> Result<ContactImport, CliError> {
+    fn open(&self, topics: Vec<String>) -> Result<ContactImport, CliError> {
         let files = self.files.iter().map(|path| InputFile::open(path).map_err(|error| CliError::file(path, &error)));
         let settings = ContactSettings {
             columns: self.columns.clone(),
             meanings: self.meanings.clone(),
             status: self.status,
             day_order: None,
+            topics,
             file: self.file_options.clone(),
         };
         let import = ContactImport::open(&files.collect::<Result<Vec<_>, _>>()?, &settings, ImportLimits::NONE)?;
-        let refuse = |message: String, advice| {
-            Err(CliError::new(
-                CliExit::Refused,
-                format!("{message}\n\n{}\n{}", columns(&import), questions(&import).join("\n")),
-                advice,
-            ))
-        };
+        let refuse = |message: String, advice| Err(columns::refusal(&message, &import.columns(), advice));
+        if let Some(column) = import.undecided_column() {
+            let note: String =
+                import.files.iter().find_map(ContactFile::vendor).map_or_default(|it| format!(". {}", it.1));
+            return refuse(
+                format!("the meaning of column `{}` is not known; nothing was imported{note}", one_line(column, 200)),
+                "give each of these columns a field with --map",
+            );
+        }
         if !import.has_addresses() {
             return refuse(
                 "no column has email addresses or phone numbers".to_owned(),
@@ -179,7 +183,7 @@ impl ImportContactsArgs {
             .iter()
             .filter_map(|file| Some(format!("{}: exported by {}", file.name, file.vendor()?.0)))
             .collect();
-        lines.push(columns(import) + "\n");
+        lines.push(columns::table(&import.columns()) + "\n");
         lines.extend(
             import.values.iter().filter_map(|(value, status)| Some(format!("`{value}` means {}", (*status)?.name()))),
         );
@@ -196,13 +200,8 @@ impl ImportContactsArgs {
                 format!("recorded as the import `{}`, which `baton suppression undo` takes back", import.name)
             }),
         );
-        lines.extend(questions(import).iter().map(|question| format!("warning: {question}")));
-        lines.extend((report.tags_removed > 0).then(|| {
-            format!(
-                "warning: the import removes {} from customers: --add-tags keeps them",
-                counted(report.tags_removed, "tag")
-            )
-        }));
+        lines.extend(questions(&import.columns()).iter().map(|question| format!("warning: {question}")));
+        lines.extend((report.tags_removed > 0).then(|| format!("removed {}", counted(report.tags_removed, "tag"))));
         lines.extend(
             (*lifts_kept > 0)
                 .then(|| format!("{} had been lifted in Baton, and did not return", counted(*lifts_kept, "opt-out"))),
@@ -225,7 +224,7 @@ impl ImportContactsArgs {
             .iter()
             .map(|file| json!({"name": file.name, "vendor": file.vendor().map(|it| it.0)}))
             .collect();
-        let columns: Value = import.columns().iter().map(|column| (&column.name, column.field.to_string())).collect();
+        let columns: Value = import.columns().into_iter().map(|column| (column.name, column.field)).collect();
         let outcomes: Value =
             RowOutcome::ALL.into_iter().map(|(outcome, name, _)| (name, report.rows(outcome))).collect();
         let problems: Value = problems
@@ -237,50 +236,10 @@ impl ImportContactsArgs {
             "rows": import.rows, "outcomes": outcomes, "problems": problems,
             "created": report.created, "updated": report.updated, "unchanged": report.unchanged,
             "suppressed": report.suppressed, "lifts_kept": report.lifts_kept,
-            "tags_removed": report.tags_removed, "questions": questions(import),
+            "tags_removed": report.tags_removed, "questions": questions(&import.columns()),
             "purposes": report.purposes, "topics": report.topics,
         })
     }
-}
-
-impl From<ImportOpenError> for CliError {
-    fn from(error: ImportOpenError) -> Self {
-        Self::new(CliExit::Refused, error.to_string(), "")
-    }
-}
-
-fn columns(import: &ContactImport) -> String {
-    let rows = import.columns().into_iter().map(|column| {
-        [
-            column.name.clone(),
-            column.type_name().map_or_else(|| column.field.to_string(), |name| format!("{}:{name}", column.field)),
-            one_line(&column.examples[..column.examples.len().min(3)].join(" · "), 70),
-        ]
-    });
-    table(["COLUMN", "FIELD", "EXAMPLES"], rows)
-}
-
-/// Each open question about a column, with the options that answer it.
-fn questions(import: &ContactImport) -> Vec<String> {
-    let text = |ContactColumn { name, field, question, examples, .. }: &ContactColumn| {
-        let map = |field: &str, suffix: &str| format!("--map '{field}={}{suffix}'", name.replace('\'', r"'\''"));
-        let typed = |cell_type: &str| map(&field.to_string(), &format!(":{cell_type}"));
-        let has_dates = examples.iter().any(|value| value.bytes().filter(u8::is_ascii_digit).count() > 3);
-        let advice = match (*question)? {
-            ColumnQuestion::Permission(PermissionHint::Agreement) if has_dates => format!("{} if all rows have agreed", map("consent_time", "")),
-            ColumnQuestion::Permission(PermissionHint::Agreement) => map("status", ""),
-            ColumnQuestion::Permission(PermissionHint::Refusal) if has_dates => map("unsubscribe_time", ""),
-            ColumnQuestion::Permission(PermissionHint::Refusal) => map("unsubscribed", ""),
-            ColumnQuestion::Permission(_) | ColumnQuestion::UnusedPermission => {
-                "--map with the field `status` if yes means subscribed, `unsubscribed` if it means the opposite, or `ignore`".to_owned()
-            }
-            ColumnQuestion::DayOrder(kind) => format!("{} or {}", typed(&format!("{kind}-dmy")), typed(&format!("{kind}-mdy"))),
-            ColumnQuestion::DecimalSign => format!("{} or {}", typed("number-point"), typed("number-comma")),
-            ColumnQuestion::HeldAsText(kind) => format!("{} to convert it", typed(kind)),
-        };
-        Some(one_line(&format!("column `{name}` {}: use {advice}", (*question)?.explanation()), 1_000))
-    };
-    import.columns().into_iter().filter_map(text).collect()
 }
 
 fn meaning(text: &str) -> Result<(String, ContactStatus), String> {

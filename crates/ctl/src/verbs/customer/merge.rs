@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use baton_files::{FileImport, FileOptions, ImportOpenError, ImportOptions};
+use baton_files::{FileImport, FileOptions, ImportOpenError};
 use baton_model::plural::counted;
 use baton_wire::json;
 use baton_wire::pb::v1 as pb;
 use futures::{StreamExt, stream};
-use serde_json::{Value, json};
+use serde_json::json;
 use tonic::{Code, Status};
 
 use super::get;
@@ -177,20 +177,14 @@ impl CustomerMergeArgs {
         let refused = |message| {
             CliError::new(CliExit::Refused, message, format!("each row needs `{FROM_COLUMN}` and `{INTO_COLUMN}`"))
         };
-        let options = ImportOptions { columns: Vec::new(), constants: Vec::new(), file: self.file_options.clone() };
-        let file = FileImport::for_items(path, FROM_COLUMN, options).map_err(|error| match error {
+        let file = FileImport::for_ids(path, &[FROM_COLUMN, INTO_COLUMN], self.file_options.clone());
+        let file = file.map_err(|error| match error {
             ImportOpenError::File(error) => CliError::file(path, &error),
             error => refused(error.to_string()),
         })?;
-        let invalid = |line, message: String| refused(format!("line {line}: {message}; nothing was merged"));
-        let pairs = file.items().map_err(|error| CliError::file(path, &error))?.map(|item| {
-            let item = item.map_err(|error| invalid(error.line, error.message))?;
-            let into = match item.fields.get(INTO_COLUMN) {
-                Some(Value::String(id)) if !id.trim().is_empty() => id.trim().to_owned(),
-                Some(Value::Number(id)) => id.to_string(),
-                _ => return Err(invalid(item.line, format!("`{INTO_COLUMN}` is missing"))),
-            };
-            Ok(MergePair { label: format!("line {}", item.line), from: item.id, into })
+        let pairs = file.ids().map_err(|error| CliError::file(path, &error))?.map(|row| {
+            let (line, ids) = row.map_err(|error| refused(format!("{error}; nothing was merged")))?;
+            Ok(MergePair { label: format!("line {line}"), from: ids[0].clone(), into: ids[1].clone() })
         });
         pairs.collect()
     }

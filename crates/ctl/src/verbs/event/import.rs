@@ -6,6 +6,7 @@ mod sending;
 use std::path::{Path, PathBuf};
 
 use crate::progress_bar::ImportProgressBar;
+use crate::verbs::columns;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 use baton_files::{
     ColumnMapping, EventReader, FileImport, FileOptions, ImportCounts, ImportOpenError, ImportOptions, ProgressFile,
@@ -71,7 +72,6 @@ impl ImportEventsArgs {
         // A progress file without a row count is resumed by its line number.
         let done = if done.rows == 0 { done.line } else { 0 };
         let mut batch = EventBatch::default();
-        let mut warned = 0;
         loop {
             let event = events.next();
             let is_end = event.is_none();
@@ -88,17 +88,17 @@ impl ImportEventsArgs {
             if !is_end && batch.len() < self.batch.into() && batch.bytes < BATCH_BYTES_MAX {
                 continue;
             }
-            for warning in events.float_ids().skip(warned) {
-                bar.warn(warning);
-                warned += 1;
-            }
             if !tally.send(connection, std::mem::take(&mut batch), progress.as_mut()).await? || is_end {
                 break;
             }
         }
         bar.finish();
-        tally.add_warnings(events.warnings());
-        Ok(tally.into_output(self.resume.is_some()))
+        tally.add_warnings(events.warnings().chain(columns::questions(import.columns())));
+        let mut output = tally.into_output(self.resume.is_some());
+        if !import.columns().is_empty() {
+            output.text = format!("{}\n\n{}", columns::table(import.columns()), output.text);
+        }
+        Ok(output)
     }
 
     /// Returns the events after those that the progress file records. The flag is `true` if that file is about other
@@ -152,6 +152,7 @@ impl CliError {
         match error {
             ImportOpenError::File(error) => Self::file(path, &error),
             ImportOpenError::NoCustomer => Self::new(CliExit::Usage, error.to_string(), advice),
+            ImportOpenError::Ambiguous(_) => error.into(),
             ImportOpenError::Refused(message) => {
                 Self::new(CliExit::Refused, message, "add --preview to see how the file is interpreted")
             }

@@ -43,7 +43,7 @@ impl ModelUploadArgs {
             })?;
         let mut examples = Vec::new();
         let mut bytes = self.id.len() + OVERHEAD_BYTES;
-        for row in import.examples().map_err(|error| CliError::file(&self.file, &error))? {
+        for row in import.values().map_err(|error| CliError::file(&self.file, &error))? {
             let (line, cells) =
                 row.map_err(|error| CliError::new(CliExit::Refused, error.to_string(), "correct that line"))?;
             let text = cells.first().and_then(Value::as_str).unwrap_or_default().to_owned();

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use baton_files::contacts::{ContactField, ContactFile, ContactSettings, ContactStatus, RowCells};
-use baton_files::{ColumnMapping, ImportOpenError, InputFile};
+use baton_files::contacts::{ContactField, ContactFile, ContactSettings, ContactStatus, PermissionHint, RowCells};
+use baton_files::{ColumnMapping, ColumnQuestion, ColumnSummary, ImportOpenError, InputFile};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
 use super::SuppressionImportArgs;
+use crate::verbs::columns;
+use crate::verbs::suppression::TYPES;
 use crate::{CliError, CliExit};
 
 const DETAIL_CHARS_MAX: usize = 200;
@@ -48,8 +50,19 @@ impl<'o> SuppressionFile<'o> {
         if time.is_none() {
             file.assume_utc();
         }
-        let own_columns = OWN_COLUMNS.map(|name| file.find(name));
+        let mut own_columns = OWN_COLUMNS.map(|name| file.find(name));
+        // Other products have the kind of opt-out under that header.
+        let is_channel_type = |value: &String| TYPES.contains(&value.to_lowercase().as_str());
+        own_columns[0].take_if(|column| !file.columns[*column].examples.iter().any(is_channel_type));
         let is_contact_list = !options.all_rows && is_contact_list(&file, options.cause.is_some())?;
+        let topics = Some(ColumnQuestion::Permission(PermissionHint::Topics));
+        if let Some(column) = file.columns.iter().find(|column| is_contact_list && column.question == topics) {
+            return Err(CliError::new(
+                CliExit::Refused,
+                format!("column `{}` may have opt-outs from single topics; nothing was imported", column.name),
+                "use `baton customer import --status not-subscribed`, which asks about it, or remove the column",
+            ));
+        }
         Ok(Self { file, options, address, time, own_columns, is_contact_list })
     }
 
@@ -63,7 +76,7 @@ impl<'o> SuppressionFile<'o> {
         }
         let address = self
             .file
-            .identifier(row, self.address)
+            .recipient(row, self.address)
             .map_err(|error| error.to_string())?
             .ok_or("the row has no address")?;
         let time = match self.time {
@@ -71,8 +84,11 @@ impl<'o> SuppressionFile<'o> {
             None => self.file.opt_out_time(row),
         };
         let entry = pb::Suppression {
-            address: address.trim_start_matches("mailto:").to_owned(),
-            channel_type: channel_type.or_else(|| self.options.channel_type.clone()).unwrap_or_default(),
+            address,
+            channel_type: channel_type
+                .map(|name| name.to_lowercase())
+                .or_else(|| self.options.channel_type.clone())
+                .unwrap_or_default(),
             scope: scope.or_else(|| self.options.scope.clone()).unwrap_or_default(),
             time: time.map(instant::to_pb),
             id: id.unwrap_or_default(),
@@ -84,17 +100,20 @@ impl<'o> SuppressionFile<'o> {
 
     /// How the columns are understood.
     pub(super) fn explanation(&self) -> Vec<String> {
-        let columns = self.file.columns.iter().enumerate().filter_map(|(index, column)| {
-            let meaning = match column.field {
+        let summary = |index: usize| {
+            let own = self.own_columns.iter().position(|own| *own == Some(index)).map(|position| OWN_COLUMNS[position]);
+            let field = match self.file.columns[index].field {
                 _ if index == self.address => "address",
+                _ if self.own_columns[0] == Some(index) => "type",
                 ContactField::Status | ContactField::Unsubscribed | ContactField::Reason => "cause",
                 ContactField::UnsubscribeTime | ContactField::BounceTime => "cause and time",
                 ContactField::StatusTime => "time",
-                _ => OWN_COLUMNS[self.own_columns.iter().position(|own| *own == Some(index))?],
+                _ => own.unwrap_or("ignore"),
             };
-            Some(format!("column `{}` is read as the {meaning}", column.name))
-        });
-        self.file.vendor().map(|(name, _)| format!("exported by {name}")).into_iter().chain(columns).collect()
+            ColumnSummary { field: field.to_owned(), inferred_type: None, ..self.file.summary(index) }
+        };
+        let table = columns::table(&(0..self.file.columns.len()).map(summary).collect::<Vec<_>>());
+        self.file.vendor().map(|(name, _)| format!("exported by {name}")).into_iter().chain([table]).collect()
     }
 
     fn causes(&self, row: &RowCells, own: Option<String>) -> Vec<String> {
@@ -130,11 +149,17 @@ fn address_column(file: &ContactFile) -> Result<usize, CliError> {
         file.columns[*column].examples.iter().any(|value| value.contains('@') || value.starts_with('+'))
     };
     let named = ["email", "email address", "address"].into_iter().find_map(|name| file.find(name));
-    let email = file
-        .find("address")
-        .filter(is_recipient)
-        .or(named)
-        .or(file.position(&ContactField::Email).filter(|_| phone.is_none()));
+    let candidates: Vec<_> = file.address_columns(true).map(|index| file.summary(index)).collect();
+    let rivals = candidates.iter().filter(|it| named.is_none() || it.name.to_lowercase().contains("mail"));
+    if file.vendor().is_none() && rivals.count() > 1 {
+        let names: Vec<_> = candidates.iter().map(|it| format!("`{}` ({})", it.name, it.shown_examples())).collect();
+        return Err(refused(format!(
+            "several columns have addresses: {}; import each that is meant",
+            names.join(", ")
+        )));
+    }
+    let email =
+        file.find("address").filter(is_recipient).or(named).or(file.address_column().filter(|_| phone.is_none()));
     match (email, phone) {
         // The opt-outs in the exports of these products are about email.
         (Some(email), _) if file.vendor().is_some() => Ok(email),
