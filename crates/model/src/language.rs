@@ -1,11 +1,19 @@
-//! Language tags (BCP 47), and the lookup of the best available language for a customer (RFC 4647 §3.4).
+//! Language tags (BCP 47), and the lookup of the best available language for a customer. Old codes, scripts and writing
+//! directions come from the Unicode CLDR, through ICU4X.
 
+use std::collections::BTreeMap;
 use std::fmt;
+
+use icu_locale::{LanguageIdentifier, Locale, LocaleCanonicalizer, LocaleDirectionality, LocaleExpander};
 
 use crate::profile::Profile;
 
 /// The maximum length of a tag. Common tags, such as `zh-Hant-TW`, have at most 12 bytes.
 const BYTES_MAX: usize = 35;
+
+/// The codes under which a translation into the same language can be written. CLDR has `no` as the parent of `nb`, and
+/// the second code of the others as an old one.
+const SYNONYMS: [[&str; 2]; 5] = [["nb", "no"], ["he", "iw"], ["id", "in"], ["yi", "ji"], ["fil", "tl"]];
 
 /// A language tag such as `de`, `fr-CA` or `zh-Hant-TW`, normalised so that tags can be compared as strings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,23 +41,90 @@ impl Language {
         candidates.into_iter().flatten().find_map(Self::from_locale)
     }
 
-    /// Parses the leading tag of a locale such as `de_DE.UTF-8`, or of a browser's list such as `fr-CH, fr;q=0.9`.
+    /// Parses the leading tag of a locale such as `de_DE.UTF-8`, or of a browser's list such as `fr-CH, fr;q=0.9`. An
+    /// old code becomes the current one, as in `iw_IL` and `he-IL`.
     pub fn from_locale(text: &str) -> Option<Self> {
         let ends = |c: char| !c.is_ascii_alphanumeric() && !['-', '_'].contains(&c);
-        Self::new(text.trim().split(ends).next()?)
+        let written = Self::new(text.trim().split(ends).next()?)?;
+        let Ok(mut locale) = written.0.parse::<Locale>() else { return Some(written) };
+        LocaleCanonicalizer::new_common().canonicalize(&mut locale);
+        Self::new(&locale.to_string()).or(Some(written))
     }
 
-    /// Drops trailing subtags until the language is available. Returns `None` if the caller has to use its default.
+    /// Returns the closest available language, or `None` if the caller has to use its default. The script counts for
+    /// more than the region, and another region is taken only to get the right script.
     pub fn nearest(&self, is_available: impl Fn(&Self) -> bool) -> Option<Self> {
-        let mut range = self.clone();
-        while !is_available(&range) {
-            let (shorter, _) = range.0.rsplit_once('-')?;
-            // A single-letter subtag only introduces the next subtag, so drop it too.
-            let shorter =
-                shorter.rsplit_once('-').filter(|(_, last)| last.len() == 1).map_or(shorter, |(rest, _)| rest);
-            range = Self(shorter.to_owned());
+        if is_available(self) {
+            return Some(self.clone());
         }
-        Some(range)
+        let (code, rest) = self.0.split_at(self.0.find('-').unwrap_or(self.0.len()));
+        let synonym =
+            SYNONYMS.iter().find(|codes| codes.contains(&code)).and_then(|it| it.iter().find(|it| **it != code));
+        let codes = || std::iter::once(&code).chain(synonym);
+        let mut endings = self.endings(rest).into_iter();
+        endings.find_map(|ending| codes().map(|code| Self([code, ending.as_str()].concat())).find(&is_available))
+    }
+
+    /// Whether the language is written from right to left.
+    pub fn is_right_to_left(&self) -> bool {
+        let current = Self::from_locale(&self.0).and_then(|language| language.identifier());
+        current.is_some_and(|id| LocaleDirectionality::new_common().is_right_to_left(&id))
+    }
+
+    /// Returns what can follow the code in the tag of a translation for this language, the best first. `rest` follows
+    /// the code in its own tag.
+    fn endings(&self, mut rest: &str) -> Vec<String> {
+        let mut endings = Vec::new();
+        while let Some((shorter, last)) = rest.rsplit_once('-') {
+            // A single-letter subtag only introduces the next one.
+            endings.extend((last.len() > 1).then(|| rest.to_owned()));
+            rest = shorter;
+        }
+        endings.push(String::new());
+        let Some(own) = self.identifier() else { return endings };
+        let likely = |script, region| {
+            let mut id = LanguageIdentifier::from((own.language, script, region));
+            LocaleExpander::new_common().maximize(&mut id);
+            id
+        };
+        let Some(script) = likely(own.script, own.region).script else { return endings };
+        let is_usual = likely(None, None).script == Some(script);
+        let bare = endings.pop();
+        if let Some(region) = own.region {
+            let with_region = endings.iter().rposition(|it| it.ends_with(region.as_str())).map_or(0, |it| it + 1);
+            let implies_script = likely(None, Some(region)).script == Some(script);
+            let forms = [Some(format!("-{script}-{region}")), implies_script.then(|| format!("-{region}"))];
+            endings.splice(with_region..with_region, forms.into_iter().flatten());
+        }
+        endings.push(format!("-{script}"));
+        endings.extend(bare.clone().filter(|_| is_usual));
+        // Translations into Chinese are usually named by the region that stands for their script.
+        if let Some(region) = likely(Some(script), None).region.filter(|_| own.language.as_str() == "zh") {
+            endings.extend([format!("-{region}"), format!("-{script}-{region}")]);
+        }
+        endings.extend(bare.filter(|_| !is_usual));
+        endings
+    }
+
+    fn identifier(&self) -> Option<LanguageIdentifier> {
+        self.0.parse::<Locale>().ok().map(|locale| locale.id)
+    }
+}
+
+/// A text with its translations.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TranslatedText {
+    /// The text in the default language.
+    pub original: String,
+    /// The translations.
+    pub languages: BTreeMap<Language, String>,
+}
+
+impl TranslatedText {
+    /// Returns the closest translation, or else the original.
+    pub fn get(&self, wanted: Option<&Language>) -> &str {
+        let nearest = wanted.and_then(|wanted| wanted.nearest(|language| self.languages.contains_key(language)));
+        nearest.map_or(&self.original, |language| &self.languages[&language])
     }
 }
 
@@ -102,6 +177,37 @@ mod tests {
         check("zh-Hant-TW", &["zh", "zh-Hant"], Some("zh-Hant"));
         check("zh-Hant-x-private", &["zh-Hant-x", "zh"], Some("zh"));
         check("fr", &["de"], None);
+    }
+
+    #[test]
+    fn locales_of_phones_find_their_script_and_their_current_code() {
+        for (locale, available, expected) in [
+            ("zh-Hant-TW", "zh zh-CN zh-TW", Some("zh-TW")),
+            ("zh-HK", "zh-CN zh-TW", Some("zh-TW")),
+            ("zh-Hant-HK", "zh-HK zh-Hant zh-TW", Some("zh-HK")),
+            ("zh-Hans-HK", "zh-CN zh-HK", Some("zh-CN")),
+            ("zh_TW", "zh zh-Hans zh-Hant", Some("zh-Hant")),
+            ("zh-CN", "zh-Hans zh-Hant", Some("zh-Hans")),
+            ("zh-TW", "zh", Some("zh")),
+            ("zh-TW", "zh-CN", None),
+            ("sr-ME", "sr sr-Latn", Some("sr-Latn")),
+            ("sr-Latn-RS", "sr-RS sr-Latn", Some("sr-Latn")),
+            ("iw_IL", "he", Some("he")),
+            ("he-IL", "iw", Some("iw")),
+            ("in_ID", "id", Some("id")),
+            ("nb-NO", "no", Some("no")),
+            ("no", "nb", Some("nb")),
+            ("en-GB", "en-US", None),
+        ] {
+            let is_available = |language: &Language| available.split(' ').any(|tag| tag == language.0);
+            let found = Language::from_locale(locale).unwrap().nearest(is_available);
+            assert_eq!(found.map(|language| language.0).as_deref(), expected, "{locale} among {available}");
+        }
+        let is_rtl = |tag| Language::new(tag).unwrap().is_right_to_left();
+        assert_eq!(
+            ["ar", "he-IL", "iw", "fa", "pa-PK", "pa", "de"].map(is_rtl),
+            [true, true, true, true, true, false, false]
+        );
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub const CRATES: &[CrateRule] = &[
     row("baton-providers",       CrateKind::Adapter,   &["baton-model", "baton-mail", "baton-provider-recipe", "baton-ports", "baton-net", "baton-telemetry"]),
     row("baton-brokers",         CrateKind::Adapter,   &["baton-model", "baton-ports"]),
     // Uses `baton-journey` to suggest similar names, as errors about other documents do.
-    row("baton-templates",       CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-ports"]),
+    row("baton-templates",       CrateKind::Adapter,   &["baton-model", "baton-journey", "baton-mail", "baton-ports"]),
     row("baton-rpc",             CrateKind::Adapter,   &["baton-model", "baton-placement", "baton-ports", "baton-wire", "baton-net", "baton-consensus", "baton-telemetry"]),
     row("baton-files",           CrateKind::Adapter,   &["baton-model", "baton-wire", "baton-text"]),
     // `baton-console` uses `baton-journey` for YAML edits that keep comments.
@@ -98,6 +98,7 @@ pub const PURE_MAY_USE: &[&str] = &[
     "form_urlencoded",
     "hex",
     "html5gum",
+    "icu_locale",
     "idna",
     "jiff",
     "libm",
