@@ -5,6 +5,7 @@ mod browser_view;
 mod by_hand;
 mod checks;
 mod contacts;
+mod pasted_emails;
 mod repeated_imports;
 mod sign_up;
 mod suppressions;

@@ -26,6 +26,7 @@ use baton_model::brand::Brand;
 use baton_model::confirmation::Confirmation;
 use baton_model::event::EventOrigin;
 use baton_model::event::{Event, EventKind};
+use baton_model::language::TranslatedText;
 use baton_model::profile::{ALL_TOPICS, StatedFact, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
@@ -181,7 +182,7 @@ impl CustomerPreferences {
 
     /// Returns the journey's current explanation of why the link's message was sent, or `None` if the message cannot be
     /// found.
-    async fn send_explanation(&self, target: &UnsubscribeTarget) -> Option<String> {
+    async fn send_explanation(&self, target: &UnsubscribeTarget) -> Option<TranslatedText> {
         let library = self.definitions.newest();
         let journeys = &library.current().journeys;
         let send = target.send.filter(|_| journeys.values().any(|journey| journey.why.is_some()))?;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_model::budget::Budget;
 use baton_model::form_link::FormLink;
 use baton_model::format::DataFormat;
+use baton_model::language::{Language, TranslatedText};
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{
@@ -66,7 +67,7 @@ pub struct Journey {
     /// The most that its messages may cost. A transactional journey has none.
     pub budget: Option<Budget>,
     /// Why recipients get its messages, in words for them.
-    pub why: Option<String>,
+    pub why: Option<TranslatedText>,
     /// The policies its messages pass besides those that apply to all.
     pub policies: Vec<PolicyId>,
     /// Limits on an enrolment's age and on its visits to one step.
@@ -100,9 +101,15 @@ impl Journey {
 
     /// Returns the extra fields of the template variable `message` for a step: `why`, `confirm_url`, the survey's
     /// `question` and `answers`, and `view_url` if the message `has_view`. `link` returns the public URL of a page, if
-    /// there is one.
-    pub fn message_fields(&self, step: &StepId, has_view: bool, link: impl Fn(FormLink) -> Option<String>) -> Fields {
-        let mut fields: Fields = self.why.iter().map(|why| ("why".to_owned(), Value::from(why.as_str()))).collect();
+    /// there is one. `language` is that of the template's translation.
+    pub fn message_fields(
+        &self,
+        step: &StepId,
+        language: Option<&Language>,
+        has_view: bool,
+        link: impl Fn(FormLink) -> Option<String>,
+    ) -> Fields {
+        let mut fields: Fields = self.why.iter().map(|why| ("why".to_owned(), why.get(language).into())).collect();
         let Some((_, JourneyStep { kind: StepKind::Message(message), .. })) = self.find(step) else { return fields };
         let confirm_url = message.confirm.as_ref().and_then(|_| link(FormLink::Confirmation));
         fields.extend(confirm_url.map(|url| ("confirm_url".to_owned(), Value::String(url))));

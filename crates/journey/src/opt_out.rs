@@ -89,8 +89,7 @@ impl Definitions {
 
     /// Returns the text of the link that is added to a marketing email, in the language in which it is rendered.
     pub fn unsubscribe_label(&self, template: &TemplateId, recipient: Option<&Language>) -> Option<String> {
-        let languages = &self.templates.get(template)?.languages;
-        let translation = recipient.and_then(|wanted| wanted.nearest(|language| languages.contains_key(language)));
+        let translation = self.templates.get(template)?.translation_for(recipient);
         let language = translation.or_else(|| self.brand.language.clone()).or_else(|| Language::new("en"))?;
         Some(self.brand.text(Text::FooterLink, &language).to_owned())
     }

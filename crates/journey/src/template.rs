@@ -41,6 +41,11 @@ pub struct Template {
 }
 
 impl Template {
+    /// Returns the language of the translation that a recipient gets, or `None` for the default content.
+    pub fn translation_for(&self, recipient: Option<&Language>) -> Option<Language> {
+        recipient.filter(|_| !self.languages.is_empty())?.nearest(|language| self.languages.contains_key(language))
+    }
+
     /// Whether any variable is resolved before the first attempt, and then stored with the message.
     pub fn has_items(&self) -> bool {
         self.variables.values().any(|variable| {
@@ -84,8 +89,10 @@ pub struct TemplateContent {
     pub reply_to: Option<String>,
     /// The subject line of an email, the title of a push message.
     pub subject: Option<String>,
-    /// The plain text; every template has one.
+    /// The plain text.
     pub text: String,
+    /// The document has no `text`, so it is derived from the HTML of each message.
+    pub derives_text: bool,
     /// The HTML part of an email.
     pub html: Option<String>,
     /// The MJML source of the HTML part, as an alternative to `html`.

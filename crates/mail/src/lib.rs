@@ -18,7 +18,7 @@ mod smtp_stage;
 mod wording;
 
 pub use diagnosis::is_dead_address;
-pub use html::html_to_text;
+pub use html::{html_to_text, is_web_link};
 pub use reply::{EmailReply, has_automatic_headers};
 pub use report::{EmailReport, RecipientOutcome, RecipientStatus};
 

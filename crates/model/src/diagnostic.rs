@@ -27,9 +27,9 @@ pub enum DiagnosticCode {
     UnseenName,
     /// The node's configuration lacks something that the document needs.
     NotConfigured,
-    /// A link or image still has a placeholder address.
+    /// A link or image has a placeholder address, or one that cannot work in an inbox.
     PlaceholderLink,
-    /// The text has another product's merge tag, which would be sent as it is.
+    /// The text has another product's merge tag.
     ForeignMergeTag,
     /// A condition, goal or experiment depends on something that is not measured.
     Unmeasurable,

@@ -9,7 +9,7 @@ use baton_model::brand::{Brand, TopicTranslation};
 use baton_model::confirmation::Confirmation;
 use baton_model::form_link::FormLink;
 use baton_model::ids::SendId;
-use baton_model::language::Language;
+use baton_model::language::{Language, TranslatedText};
 use baton_model::reason::ReasonCode;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::ChannelKind;
@@ -147,7 +147,7 @@ pub struct TopicPreferences {
     /// Every published topic that is not hidden, by name.
     pub topics: Vec<TopicChoice>,
     /// Why the customer got that message, if its journey says so.
-    pub why: Option<String>,
+    pub why: Option<TranslatedText>,
 }
 
 /// What a customer changes on the settings screen of an app.

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use baton_ports::channel::EmailHtml;
+use baton_mail::html_to_text;
 
 use crate::constants;
 use crate::error::{ERRORS_MAX, LiquidError};
 use crate::html;
-use crate::layout::{self, HtmlFrame};
+use crate::layout::{self, HtmlBody, HtmlFrame};
 use crate::links;
 use crate::mailbox::mailbox;
-use crate::mjml::{self, MjmlShape};
+use crate::mjml;
 use crate::names::{self, DeclaredNames};
 use crate::output::BoundedOutput;
 use crate::part::MessagePart;
@@ -89,19 +89,21 @@ impl CompiledPart {
     }
 
     /// Renders an HTML or MJML part like [`Self::render`], but shares the work with other recipients. `literals` are
-    /// the strings that documents supply for the template's variables.
+    /// the strings that documents supply for the template's variables. `with_text` also derives the plain text.
     pub(crate) fn render_html(
         &self,
         roots: &GlobalVariables,
         shared: &TemplateLookup<'_>,
         literals: &BTreeSet<String>,
-    ) -> Result<EmailHtml, RenderPartError> {
+        with_text: bool,
+    ) -> Result<HtmlBody, RenderPartError> {
         let output = self.run_liquid(roots, shared, None)?;
         let frame = HtmlFrame::new(&output, self.part == MessagePart::Mjml, literals);
-        match frame.and_then(|(frame, values)| layout::fill(&frame, &values)) {
-            Some(html) => Ok(html),
-            None => self.finish(output.finish(), false).map(EmailHtml::from),
+        if let Some(body) = frame.and_then(|(frame, values)| layout::fill(&frame, &values, with_text)) {
+            return Ok(body);
         }
+        let html = self.finish(output.finish(), false)?;
+        Ok(HtmlBody { text: with_text.then(|| html_to_text(&html)), html: html.into() })
     }
 
     fn run_liquid(
@@ -142,9 +144,7 @@ impl CompiledPart {
             MessagePart::Html => {
                 Some(html::finish(&text)).filter(|html| html.len() <= BODY_BYTES_MAX).ok_or(RenderPartError::TooLong)
             }
-            MessagePart::Mjml => {
-                mjml::html(&html::finish(&text), if has_holes { MjmlShape::Preview } else { MjmlShape::Email })
-            }
+            MessagePart::Mjml => mjml::html(&html::finish(&text)),
             MessagePart::Parameter(_) => {
                 parameter(&text).ok_or_else(|| RenderPartError::Other(NO_PARAMETER.to_owned()))
             }

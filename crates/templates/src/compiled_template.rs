@@ -80,7 +80,8 @@ impl CompiledTemplate {
 
     /// Returns the language of the closest translation, or `None` to use the default content.
     pub(crate) fn language(&self, wanted: Option<&Language>) -> Option<&Language> {
-        let nearest = wanted?.nearest(|language| self.languages.contains_key(language))?;
+        let nearest =
+            wanted.filter(|_| !self.languages.is_empty())?.nearest(|language| self.languages.contains_key(language))?;
         self.languages.get_key_value(&nearest).map(|(language, _)| language)
     }
 

@@ -1,5 +1,5 @@
-//! Does once per template what is the same for every recipient of an HTML email: the conversion of MJML, and the search
-//! for links.
+//! Does once per template what is the same for every recipient of an HTML email: the conversion of MJML, the search
+//! for links, and the derivation of a plain text.
 //!
 //! Liquid runs for each recipient. Its output is divided into the printed values and a *frame*, which is the template's
 //! own text with a placeholder for each value. Recipients who take the same branches have the same frame, and share its
@@ -11,18 +11,19 @@
 
 mod frame;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
+use baton_mail::{html_to_text, is_web_link};
 use baton_ports::channel::{EmailHtml, HtmlPiece, SharedHtml};
 use html5gum::Token;
 use quick_cache::Weighter;
 use quick_cache::sync::Cache;
 
-pub(crate) use self::frame::HtmlFrame;
+pub(crate) use self::frame::{HtmlFrame, has_placeholder};
 use self::frame::{count_placeholders, split_at_placeholders};
 use crate::compiled_part::BODY_BYTES_MAX;
 use crate::html;
-use crate::mjml::{self, MjmlShape};
+use crate::mjml;
 use crate::tracking::{link_element, tokens, tracked_piece};
 
 /// The memory for layouts. When it is full, those that are used least are evicted.
@@ -39,8 +40,15 @@ const OVERHEAD_BYTES: usize = 128;
 static LAYOUTS: LazyLock<Cache<HtmlFrame, Option<Arc<HtmlLayout>>, LayoutWeighter>> =
     LazyLock::new(|| Cache::with_weighter(CACHE_ENTRIES, CACHE_BYTES_MAX, LayoutWeighter));
 
+/// The HTML of one email.
+pub(crate) struct HtmlBody {
+    pub(crate) html: EmailHtml,
+    /// The text that it shows, if that was asked for.
+    pub(crate) text: Option<String>,
+}
+
 /// Returns the HTML of a frame with its escaped values, or `None` if the email must be rendered in full.
-pub(crate) fn fill(frame: &HtmlFrame, values: &[String]) -> Option<EmailHtml> {
+pub(crate) fn fill(frame: &HtmlFrame, values: &[String], with_text: bool) -> Option<HtmlBody> {
     let layout = LAYOUTS.get(frame).unwrap_or_else(|| {
         let layout = HtmlLayout::new(frame).map(Arc::new);
         LAYOUTS.insert(frame.clone(), layout.clone());
@@ -65,13 +73,17 @@ pub(crate) fn fill(frame: &HtmlFrame, values: &[String]) -> Option<EmailHtml> {
         }
         pieces.push(piece);
     }
-    Some(EmailHtml(pieces))
+    let html = EmailHtml(pieces);
+    let text = with_text.then(|| layout.text(values).unwrap_or_else(|| html_to_text(&html.to_string())));
+    Some(HtmlBody { html, text })
 }
 
 /// The finished HTML of a frame, divided at its values and links.
 struct HtmlLayout {
     pieces: Vec<LayoutPiece>,
-    html_bytes: usize,
+    html: String,
+    /// The text that the HTML shows, with placeholders.
+    text: OnceLock<String>,
 }
 
 enum LayoutPiece {
@@ -85,12 +97,12 @@ impl HtmlLayout {
     fn new(frame: &HtmlFrame) -> Option<Self> {
         let mut html = html::finish(&frame.text);
         if frame.is_mjml {
-            html = mjml::html(&html, MjmlShape::Email).ok()?;
+            html = mjml::html(&html).ok()?;
         }
         if !frame.has_inert_placeholders_in(&html) {
             return None;
         }
-        let mut layout = Self { pieces: Vec::new(), html_bytes: html.len() };
+        let mut layout = Self { pieces: Vec::new(), html: html.clone(), text: OnceLock::new() };
         let mut done = 0;
         let mut placeholders = 0;
         for token in tokens(&html) {
@@ -118,6 +130,23 @@ impl HtmlLayout {
         (placeholders == count_placeholders(html.as_bytes())).then_some(layout)
     }
 
+    /// Returns the text that the HTML shows with these values. `None` if a value could change the text around it,
+    /// because the address of a link is left out if it is the link's text, or leads to no page.
+    fn text(&self, values: &[String]) -> Option<String> {
+        let may_be_left_out = |(index, value): (usize, &String)| {
+            !is_web_link(value) || (value.starts_with("http") && values[..index].contains(value))
+        };
+        if values.iter().enumerate().any(may_be_left_out) {
+            return None;
+        }
+        let mut text = String::new();
+        for (literal, index) in split_at_placeholders(self.text.get_or_init(|| html_to_text(&self.html))) {
+            text.push_str(literal);
+            text.extend(index.map(|index| html_to_text(&values[index])));
+        }
+        Some(text)
+    }
+
     fn push_without_links(&mut self, html: &str) {
         for (text, index) in split_at_placeholders(html) {
             self.pieces.push(LayoutPiece::Constant(HtmlPiece::Shared(SharedHtml::new(text.to_owned()))));
@@ -131,8 +160,8 @@ struct LayoutWeighter;
 
 impl Weighter<HtmlFrame, Option<Arc<HtmlLayout>>> for LayoutWeighter {
     fn weight(&self, frame: &HtmlFrame, layout: &Option<Arc<HtmlLayout>>) -> u64 {
-        // The encoded form of the HTML is up to three times as large as the HTML itself.
-        let layout = layout.as_ref().map_or(0, |layout| 4 * layout.html_bytes + OVERHEAD_BYTES * layout.pieces.len());
+        // The HTML is kept whole and in pieces, whose encoded form is up to three times as large.
+        let layout = layout.as_ref().map_or(0, |layout| 5 * layout.html.len() + OVERHEAD_BYTES * layout.pieces.len());
         (OVERHEAD_BYTES + frame.text.len() + layout) as u64
     }
 }

@@ -111,7 +111,7 @@ impl MessageLocale {
     /// Puts a currency's symbol or code beside an amount.
     pub(crate) fn with_symbol(self, amount: &str, symbol: &str) -> String {
         let is_spaced = locale_match!(self.data() => LC_MONETARY::P_SEP_BY_SPACE) > 0;
-        let space = if is_spaced || symbol.bytes().all(|byte| byte.is_ascii_alphabetic()) { " " } else { "" };
+        let space = if is_spaced || symbol.bytes().all(|byte| byte.is_ascii_alphanumeric()) { " " } else { "" };
         if locale_match!(self.data() => LC_MONETARY::P_CS_PRECEDES) == 0 {
             format!("{amount}{space}{symbol}")
         } else {

@@ -6,17 +6,19 @@ mod options;
 use std::collections::BTreeMap;
 
 use baton_journey::template::{ProviderTemplateDocument, TemplateContent};
+use baton_mail::html_to_text;
 use baton_model::language::Language;
 use baton_model::text_id::TemplateId;
 use baton_model::value::Value;
 use baton_ports::channel::{
-    EmailHtml, EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
+    EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
     TemplateVariables,
 };
 use baton_ports::preview::{MessagePreview, PreviewProblem};
 
 use crate::compiled_template::{CompiledTemplate, TemplatePart};
 use crate::html;
+use crate::layout::HtmlBody;
 use crate::locale::message_language;
 use crate::names::LINK;
 use crate::part::MessagePart;
@@ -46,9 +48,12 @@ impl MessageBuilder<'_> {
     pub(crate) fn message(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError> {
         let roots = self.roots();
         let subject = self.render(MessagePart::Subject, &roots, None)?;
-        let text = self.render(MessagePart::Text, &roots, None)?;
+        let mut text = self.render(MessagePart::Text, &roots, None)?;
         let to = request.to.clone();
         let MessageFormat::Email { from } = &request.form else {
+            if text.is_none() {
+                text = self.render_html(&self.html_roots(self.roots()))?.and_then(|body| body.text);
+            }
             let body = text.unwrap_or_default();
             let data = self.variables.vars.clone();
             let parameters = MessagePart::all(self.content()).filter(|part| matches!(part, MessagePart::Parameter(_)));
@@ -65,17 +70,18 @@ impl MessageBuilder<'_> {
             }
         }
         let (extras, tags) = options::assemble(&shared.email, &options, &to);
+        let sender = self.render(MessagePart::From, &roots, None)?.filter(|from| !from.is_empty());
+        let reply_to = self.render(MessagePart::ReplyTo, &roots, None)?.filter(|reply_to| !reply_to.is_empty());
+        let (html, derived_text) =
+            self.render_html(&self.html_roots(roots))?.map(|body| (body.html, body.text)).unzip();
         Ok(RenderedMessage::Email(EmailMessage {
-            from: self
-                .render(MessagePart::From, &roots, None)?
-                .filter(|from| !from.is_empty())
-                .or_else(|| from.clone()),
-            reply_to: self.render(MessagePart::ReplyTo, &roots, None)?.filter(|reply_to| !reply_to.is_empty()),
+            from: sender.or_else(|| from.clone()),
+            reply_to,
             to,
             unsubscribe: request.unsubscribe.clone(),
             subject,
-            text: text.map(|text| footer::in_text(request, tags.in_text(text))),
-            html: self.render_html(&self.html_roots(roots))?.map(|html| footer::in_html(request, tags.in_html(html))),
+            text: text.or(derived_text.flatten()).map(|text| footer::in_text(request, tags.in_text(text))),
+            html: html.map(|html| footer::in_html(request, tags.in_html(html))),
             extras: Box::new(extras),
         }))
     }
@@ -90,8 +96,10 @@ impl MessageBuilder<'_> {
         let shared = &self.template.source.content;
         let mut parameters = Vec::new();
         let mut options = BTreeMap::new();
+        let derives_text = self.content().derives_text;
+        let is_needed = |part: &MessagePart| part.is_in(is_email) || (derives_text && part.is_markup());
         let inherited = MessagePart::options(shared).filter(|_| self.language.is_some());
-        for part in MessagePart::all(self.content()).chain(inherited).filter(|part| part.is_in(is_email)) {
+        for part in MessagePart::all(self.content()).chain(inherited).filter(is_needed) {
             if is_unused(part, &options) {
                 continue;
             }
@@ -124,8 +132,12 @@ impl MessageBuilder<'_> {
             }
         }
         let (extras, tags) = options::assemble(&shared.email, &options, to);
-        let text = preview.text.map(|text| footer::in_text(request, tags.in_text(text)));
-        let html = preview.html.map(|html| footer::in_html(request, tags.in_html(html.into())).to_string());
+        let text = if derives_text { preview.html.as_deref().map(html_to_text) } else { preview.text };
+        let text = text.map(|text| footer::in_text(request, tags.in_text(text)));
+        let html = preview
+            .html
+            .filter(|_| is_email)
+            .map(|html| footer::in_html(request, tags.in_html(html.into())).to_string());
         MessagePreview {
             text,
             html,
@@ -166,11 +178,12 @@ impl MessageBuilder<'_> {
     }
 
     /// Renders the HTML body. Returns `None` if the template has none.
-    fn render_html(&self, roots: &GlobalVariables) -> Result<Option<EmailHtml>, RenderError> {
+    fn render_html(&self, roots: &GlobalVariables) -> Result<Option<HtmlBody>, RenderError> {
         let part = if self.content().mjml.is_some() { MessagePart::Mjml } else { MessagePart::Html };
         let Some(TemplatePart { compiled, .. }) = self.template.part(self.language, part) else { return Ok(None) };
         let shared = |id: &TemplateId| self.set.included_body(id, self.language, part);
-        let rendered = compiled.render_html(roots, &shared, &self.template.source.trusted_literals);
+        let rendered =
+            compiled.render_html(roots, &shared, &self.template.source.trusted_literals, self.content().derives_text);
         rendered.map(Some).map_err(|failure| self.part_error(part, failure))
     }
 

@@ -6,10 +6,11 @@
 //! content is replaced by placeholders.
 //!
 //! ```text
-//! LiquidBody ──render──▶ MJML ──tags, components──▶ skeleton ──mrml──▶ layout ──skeleton──▶ HTML
+//! LiquidBody ──render──▶ MJML ──tags, components──▶ skeleton ──mrml──▶ layout ──skeleton, selectors──▶ HTML
 //!         └───outline───▶ MJML ──tags, components──▶ skeleton ──mrml──▶ errors
 //! ```
 
+use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 
 use mrml::mjml::Mjml;
@@ -24,6 +25,7 @@ use crate::syntax::node::LiquidBody;
 
 mod components;
 mod outline;
+mod selectors;
 mod skeleton;
 mod tags;
 
@@ -32,19 +34,19 @@ mod tags;
 pub(crate) enum MjmlShape {
     /// A complete email.
     Email,
-    /// A complete email, which may have the names of missing values between its components.
-    Preview,
     /// Whole components of any kind, for other templates to render.
     Fragment,
 }
 
 /// Converts MJML to HTML. Its Liquid must already be rendered.
-pub(crate) fn html(mjml: &str, shape: MjmlShape) -> Result<String, RenderPartError> {
-    let skeleton = MjmlSkeleton::new(mjml, shape).map_err(|error| error.reason)?;
+pub(crate) fn html(mjml: &str) -> Result<String, RenderPartError> {
+    let skeleton = MjmlSkeleton::new(mjml, MjmlShape::Email).map_err(|error| error.reason)?;
     let email = parse(&skeleton).map_err(|error| error.reason)?.element;
     // A panic in `mrml` must fail only this message, not the shard that sends it.
     let layout = catch_unwind(|| email.render(&RenderOptions::default()).ok()).ok().flatten();
-    Ok(skeleton.fill_placeholders(&layout.ok_or_else(|| "the MJML could not be converted to HTML".to_owned())?)?)
+    let html =
+        skeleton.fill_placeholders(&layout.ok_or_else(|| "the MJML could not be converted to HTML".to_owned())?)?;
+    selectors::apply(html, &skeleton.rules)
 }
 
 /// Rejects a template if any branch of its Liquid produces invalid MJML.
@@ -53,10 +55,19 @@ pub(crate) fn check(body: &LiquidBody, shared: &TemplateLookup<'_>, shape: MjmlS
         .try_for_each(|outline| check_outline(&outline.mjml, shape).map_err(|error| outline.in_source(error)))
 }
 
+/// Returns where the template has text between its components, which MJML ignores.
+pub(crate) fn ignored_texts(body: &LiquidBody, shared: &TemplateLookup<'_>) -> BTreeSet<usize> {
+    let in_outline = |outline: MjmlOutline<'_>| {
+        let ignored = MjmlSkeleton::new(&outline.mjml, MjmlShape::Fragment).ok()?.first_ignored?;
+        Some(outline.in_source(LiquidError::new(ignored, "")).at)
+    };
+    MjmlOutline::all(body, shared).filter_map(in_outline).collect()
+}
+
 /// Estimates the size of an email's HTML from the longest path through its Liquid, without the customer's values.
 pub(crate) fn html_bytes(body: &LiquidBody, shared: &TemplateLookup<'_>) -> Option<usize> {
     let longest = MjmlOutline::all(body, shared).max_by_key(|outline| outline.mjml.len())?;
-    html(&longest.mjml, MjmlShape::Preview).ok().map(|html| html.len())
+    html(&longest.mjml).ok().map(|html| html.len())
 }
 
 fn check_outline(mjml: &str, shape: MjmlShape) -> Result<(), LiquidError> {
@@ -66,13 +77,10 @@ fn check_outline(mjml: &str, shape: MjmlShape) -> Result<(), LiquidError> {
     }
     parse(&skeleton)?.warnings.iter().try_for_each(|warning| {
         let reason = match warning.kind {
-            // Published templates may repeat an attribute.
-            WarningKind::DuplicateAttribute => return Ok(()),
+            // Published templates may repeat an attribute, and the skeleton has no inline styles.
+            WarningKind::DuplicateAttribute | WarningKind::InlineStyleUnsupported => return Ok(()),
             WarningKind::UnexpectedElement => "is not allowed here: move it, or remove it",
             WarningKind::UnexpectedAttribute => "has an unsupported attribute: remove it",
-            WarningKind::InlineStyleUnsupported => {
-                "cannot be inlined: remove `inline`, or use `style` attributes in the HTML"
-            }
         };
         Err(skeleton.error_at(warning.span.start, reason))
     })

@@ -97,7 +97,7 @@ impl MessagePart {
             Self::From => content.from.as_deref(),
             Self::ReplyTo => content.reply_to.as_deref(),
             Self::Subject => content.subject.as_deref(),
-            Self::Text => Some(&content.text),
+            Self::Text => (!content.derives_text).then_some(&content.text),
             Self::Html => content.html.as_deref(),
             Self::Mjml => content.mjml.as_deref(),
             Self::Parameter(index) => Some(content.provider_template.as_ref()?.values().nth(index)?.1),

@@ -2,7 +2,6 @@
 
 use baton_journey::document::DocumentKind;
 use baton_journey::references::{DocumentReferences, ReferenceTarget};
-use baton_model::diagnostic::DiagnosticCode;
 use baton_model::text_id::TemplateId;
 
 use crate::compiled_template::CompiledTemplate;
@@ -23,8 +22,8 @@ impl TemplateSet {
             let mut known = Vec::new();
             for part in template.all_parts() {
                 let mut found = sums::find(&part.compiled.body, &bodies);
-                let refusal = |(byte, why)| (byte, ReferenceTarget::Refusal(DiagnosticCode::PlaceholderLink, why));
-                found.extend(leftovers::refused_links(part).map(refusal));
+                let refusal = |(byte, code, why)| (byte, ReferenceTarget::Refusal(code, why));
+                found.extend(leftovers::refusals(part).into_iter().map(refusal));
                 walk(&part.compiled.body, &mut |seen| match seen {
                     SyntaxItem::Path(path) => found.extend(referent(path).map(|referent| (path.at, referent))),
                     SyntaxItem::Render(render) => {

@@ -12,6 +12,9 @@ use crate::html::finish as escaped;
 /// The attribute with which an author excludes a link from tracking.
 const UNTRACKED: &[u8] = b"data-no-track";
 
+/// The elements that can be links. Those of VML are the buttons and pictures that only Outlook shows.
+const LINK_ELEMENTS: [&str; 7] = ["a", "area", "v:roundrect", "v:rect", "v:oval", "v:shape", "v:image"];
+
 /// Longer URLs are not tracked, because the tracking link would exceed the 2,083 characters at which Outlook truncates
 /// links.
 const URL_BYTES_MAX: usize = 1_200;
@@ -50,8 +53,31 @@ pub(crate) fn append_to_body(html: &mut EmailHtml, markup: String) {
     html.0.insert(end, HtmlPiece::Personal(markup));
 }
 
-/// Splits HTML into tokens with their positions.
+/// Splits HTML into tokens with their positions. A conditional comment with a link, which Outlook shows, is split too.
 pub(crate) fn tokens(html: &str) -> impl Iterator<Item = Token<usize>> {
+    outer_tokens(html).flat_map(|token| {
+        let inside = match &token {
+            Token::Comment(text) if text.starts_with(b"[if") => {
+                let start = text.span.start + "<!--".len();
+                html.get(start..text.span.end.saturating_sub("-->".len())).map(|inside| (start, inside))
+            }
+            _ => None,
+        };
+        let inside = inside.filter(|(_, inside)| inside.contains("href") || inside.contains("HREF"));
+        let inner = inside.into_iter().flat_map(|(start, inside)| {
+            outer_tokens(inside).filter(|token| !matches!(token, Token::EndTag(_))).map(move |mut token| {
+                if let Token::StartTag(tag) = &mut token {
+                    (tag.span.start, tag.span.end) = (tag.span.start + start, tag.span.end + start);
+                }
+                token
+            })
+        });
+        inside.is_none().then_some(token).into_iter().chain(inner)
+    })
+}
+
+/// Splits HTML into tokens with their positions, as a browser reads it.
+pub(crate) fn outer_tokens(html: &str) -> impl Iterator<Item = Token<usize>> {
     let mut emitter = DefaultEmitter::<usize>::new_with_span();
     emitter.naively_switch_states(true);
     Tokenizer::new_with_emitter(html, emitter).map(|Ok(token)| token)
@@ -70,7 +96,7 @@ pub(crate) fn tracked_piece(html: &str, token: &Token<usize>) -> Option<(Range<u
 
 /// Returns the name of the tag's element, if that is a link.
 pub(crate) fn link_element(tag: &StartTag<usize>) -> Option<&'static str> {
-    ["a", "area"].into_iter().find(|name| name.as_bytes() == tag.name.as_slice())
+    LINK_ELEMENTS.into_iter().find(|name| name.as_bytes() == tag.name.as_slice())
 }
 
 fn split_at_links(html: &str, mut add: impl FnMut(HtmlPiece)) {
@@ -134,6 +160,17 @@ mod tests {
             r#"<a href="[HTTP://a.example]" title="&quot;a&quot; &gt; b">b"#,
         );
         check("a\r\n<area href=' https://a.\nexample '/>\r\n", "a\r\n<area href=\"[https://a.example]\"/>\r\n");
+    }
+
+    #[test]
+    fn both_halves_of_a_button_for_outlook_are_replaced() {
+        let button = |url: &str| {
+            format!(
+                r#"é<!--[if mso]><v:roundrect href="{url}" arcsize="9%">é</v:roundrect><![endif]-->
+                <!--[if !mso]><!--><a href="{url}">é</a><!--<![endif]--><!--[if mso]><a href="{url}"><![endif]-->"#
+            )
+        };
+        check(&button("https://a.example"), &button("[https://a.example]"));
     }
 
     #[test]

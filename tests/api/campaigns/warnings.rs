@@ -63,13 +63,14 @@ async fn each_mistake_has_its_code_and_position() {
     shop.apply(&loans("steps: [{id: collect, digest: {window: {fixed: 1h}}}, {id: end, exit: done}]")).await;
     let redirected = loans("steps: [{id: end, exit: done}], running: {policy: follow, redirects: {collect: end}}");
     check(redirected, &["invalid_value {collect:"]).await;
-    let shared = format!("{}\n---\n{}", note("*|FNAME|* {{ customer.city }}"), journey("other", "entry: {api: true}"));
+    let shared =
+        format!("{}\n---\n{}", note("http://localhost/ {{ customer.city }}"), journey("other", "entry: {api: true}"));
     let applied = shop.run(&format!("apply --edited {}", u64::MAX), &shared).await;
-    for words in ["2 documents published", "also affects the journey `offer`", "merge tag"] {
+    for words in ["2 documents published", "also affects the journey `offer`", "own machine"] {
         assert!(applied.contains(words), "{applied}");
     }
     let audience = shop.caller.run("journey audience other").await;
-    assert!(audience.contains("merge tag") && audience.contains("`customer.city` has no valid value"), "{audience}");
+    assert!(audience.contains("own machine") && audience.contains("`customer.city` has no valid value"), "{audience}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

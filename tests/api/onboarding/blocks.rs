@@ -36,12 +36,9 @@ blocks:
 #[tokio::test(flavor = "multi_thread")]
 async fn blocks_and_the_brand_become_both_bodies() {
     let shop = OnboardingFixture::start().await;
-    let request = pb::ApplyRequest { files: files(DOCUMENTS), ..Default::default() };
-    let warnings = shop.node.connection().definitions().apply(request).await.unwrap().into_inner().warning_details;
-    assert_eq!(
-        warnings.iter().map(|it| format!("{} {}", it.path, it.code)).collect::<Vec<_>>(),
-        ["blocks[2] foreign_merge_tag"]
-    );
+    let error = shop.caller.try_run(&format!("apply -f {}", shop.file("t.yaml", DOCUMENTS))).await.unwrap_err();
+    assert!(error.contains("1 error") && error.contains("blocks[2]") && error.contains("merge tag"), "{error}");
+    shop.caller.apply(&DOCUMENTS.replace("*|FNAME|*", "{{ '*|FNAME|*' }}")).await;
     let teas = shop.file("teas.csv", "id,name,price,image\nsencha,Sencha,12.5,\nsencha,,,https://shop.example/s.png");
     assert!(shop.caller.run(&format!("catalog upload teas {teas} --replace")).await.contains("is repeated"));
     let contacts = shop.file("list.csv", "email,first name,plan,language\na@x.org,<b>[x](y),free,\nb@x.org,,,de");
@@ -98,6 +95,7 @@ blocks: [{text: 2*50g or 3*100g}, {cart: {currency: EUR}}, {button: Order, link:
             "2 × <Sencha>, €12.50: https://shop.example/s\nTin\n",
         ),
         (json!({"name": "Assam", "price": 9}), "Assam, €9.00\n"),
+        (json!({"currency": "CZK", "products": [{"name": "Oolong", "price": 250}]}), "Oolong, CZK 250.00\n"),
         (json!({}), ""),
     ];
     for (index, (properties, rows)) in carts.into_iter().enumerate() {
@@ -119,7 +117,6 @@ async fn a_problem_is_reported_once_at_its_block() {
         ("{button: Buy}", "has no link"),
         ("{image: ''}", "image is missing"),
         ("{text: '[a](javascript:x)'}", "expected a link"),
-        ("{text: '# Title'}", "use another block"),
         ("{heading: '{{ custmer.name }}'}", "`custmer`"),
         ("{heading: A, divider: true}", "expected one of"),
         ("{products: {recommender: none}}", "`none`"),

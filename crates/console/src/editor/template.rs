@@ -115,10 +115,11 @@ fn subject(form: &DocumentForm<'_>, at: &str) -> Html {
 /// The bodies of a template without blocks.
 fn source(form: &DocumentForm<'_>, prefix: &str) -> Html {
     let design = ["html", "mjml"].into_iter().find(|field| form.get(&format!("{prefix}{field}")).is_some());
+    let codec = if design.is_some() { FieldCodec::Optional } else { FieldCodec::Required };
     html! {
-        (form.text_area(FieldCodec::Required, &format!("{prefix}text"), "Text"))
+        (form.text_area(codec, &format!("{prefix}text"), "Text"))
         @if let Some(field) = design {
-            p.hint { "Most recipients of an email see the design. The text is for the others, and for other channels." }
+            p.hint { "Most recipients of an email see the design. The text is for the others, and for other channels. Leave it empty to derive it from the design." }
             (form.text_area(FieldCodec::Required, &format!("{prefix}{field}"), &format!("Design ({})", field.to_uppercase())))
         }
         div.acts {

@@ -106,7 +106,8 @@ impl DefinitionStore {
         check_changes(&compiled, before, &affected_documents, &changed, self.system.format(), self.has_links)?;
         let checked = with_users_of_values(&changed, &affected_documents, before, history);
         let mut refusals = check_refusals(&checked, &compiled.definitions, before, history).err().unwrap_or_default();
-        refusals.retain(|refusal| !request.is_preview || refusal.code != DiagnosticCode::PlaceholderLink);
+        let leftovers = [DiagnosticCode::PlaceholderLink, DiagnosticCode::ForeignMergeTag];
+        refusals.retain(|refusal| !request.is_preview || !leftovers.contains(&refusal.code));
         if request.has_revenue {
             refusals.extend(self.currency_refusal(&checked, &compiled.definitions, version).await?);
         }

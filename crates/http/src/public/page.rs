@@ -24,7 +24,7 @@ const ACCEPTED_LANGUAGES_MAX: usize = 16;
 /// Renders a page in the brand's look and the recipient's language.
 pub(super) struct RecipientPage {
     pub(super) brand: Arc<Brand>,
-    language: Language,
+    pub(super) language: Language,
     /// The URL names the language.
     is_language_explicit: bool,
     /// Other sites may show it in a frame.

@@ -78,7 +78,7 @@ fn this_topic(page: &RecipientPage, TopicPreferences { topic, why, .. }: &TopicP
     html! {
         form method="post" {
             h2 { (page.text(Text::Why)) }
-            @if let Some(why) = why { p { (why) } }
+            @if let Some(why) = why { p { (why.get(Some(&page.language))) } }
             p {
                 (page.filled(Text::SentUnder, name))
                 @if let Some(date) = since { " " (page.filled(Text::SubscribedOn, &date)) }

@@ -90,7 +90,8 @@ pub struct ProductsBlock {
     /// How many items `recommender` or `recent` chooses. Defaults to 3.
     #[schemars(range(min = 1, max = PRODUCTS_MAX))]
     pub count: Option<usize>,
-    /// The currency of prices that are numbers, such as `EUR`. By default a price is printed as it is stored.
+    /// The currency of prices that are numbers, such as `EUR`, unless the item has a `currency`. Without either, a price
+    /// is printed as it is stored.
     pub currency: Option<String>,
 }
 
@@ -103,7 +104,8 @@ pub struct CartBlock {
     /// The event's property with the list of items.
     #[serde(default = "CartBlock::default_items")]
     pub items: String,
-    /// The currency of prices that are numbers, such as `EUR`. By default a price is printed as it is sent.
+    /// The currency of prices that are numbers, such as `EUR`, unless the item or the event has a `currency`. Without
+    /// any, a price is printed as it is sent.
     pub currency: Option<String>,
 }
 

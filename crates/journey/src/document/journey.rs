@@ -102,6 +102,9 @@ pub struct JourneyDocument {
     #[serde(default)]
     #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub why: Option<String>,
+    /// The translations of `why`, by language.
+    #[serde(default)]
+    pub languages: BTreeMap<String, JourneyTranslation>,
     /// The policies that apply to this journey, in addition to those with `applies_to: all`.
     #[serde(default)]
     #[schemars(length(max = POLICIES_MAX))]
@@ -336,4 +339,13 @@ pub struct ValidityDocument {
     /// Customers can only enter before this time.
     #[serde(default)]
     pub until: Option<DateOrInstant>,
+}
+
+/// What recipients read of a journey, in one language.
+#[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct JourneyTranslation {
+    /// Why they get its messages.
+    #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
+    pub why: String,
 }

@@ -42,7 +42,7 @@ pub struct TemplateDocument {
     /// The subject of an email, or the title of a push notification. Required for email.
     #[serde(default)]
     pub subject: Option<String>,
-    /// The plain-text body. Required unless the template has `blocks`.
+    /// The plain-text body. By default, it is derived from `blocks`, `html` or `mjml`.
     #[serde(default)]
     pub text: Option<String>,
     /// The line that inboxes show after the subject. Requires `blocks`.
@@ -127,7 +127,7 @@ pub struct TranslationDocument {
     /// The subject of an email, or the title of a push notification.
     #[serde(default)]
     pub subject: Option<String>,
-    /// The plain-text body. Required unless the template has `blocks`.
+    /// The plain-text body. By default, it is derived from `blocks`, `html` or `mjml`.
     #[serde(default)]
     pub text: Option<String>,
     /// The line that inboxes show after the subject. Requires `blocks`.
@@ -192,6 +192,7 @@ impl TemplateDocument {
             from,
             reply_to,
             subject,
+            derives_text: text.is_none() && (html.is_some() || mjml.is_some()),
             text: text.unwrap_or_default(),
             html,
             mjml,
@@ -217,6 +218,7 @@ impl From<TranslationDocument> for TemplateContent {
             from,
             reply_to,
             subject,
+            derives_text: text.is_none() && (html.is_some() || mjml.is_some()),
             text: text.unwrap_or_default(),
             html,
             mjml,

@@ -1,6 +1,7 @@
 //! Checks the blocks of a template, and derives its bodies and variables from them.
 
-use baton_model::brand::{Brand, LANGUAGES};
+use baton_model::brand::Brand;
+use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::value::Value;
 
@@ -9,6 +10,7 @@ use crate::document::template::{TemplateDocument, VariableDocument};
 use crate::error::DocumentReporter;
 use crate::template::TemplateContent;
 use crate::template::layout::EmailLayout;
+use crate::template::markdown::has_unsupported_markdown;
 use crate::text::path::DocumentPath;
 
 const PRODUCTS_DEFAULT: usize = 3;
@@ -38,8 +40,15 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>
         for (field, problem) in &problems {
             reporter.add(&list.item(index).join(field), *problem);
         }
-        for language in block.languages.keys() {
+        let require_format = |reporter: &mut DocumentReporter<'_>, path: &DocumentPath, text: &Option<String>| {
+            if text.as_deref().is_some_and(has_unsupported_markdown) {
+                reporter.require_format(DataFormat::PASTED_EMAILS, path, &["text"]);
+            }
+        };
+        require_format(reporter, &list.item(index), &block.text);
+        for (language, translation) in &block.languages {
             let path = list.item(index).field("languages").field(language);
+            require_format(reporter, &path, &translation.text);
             if !body.languages.contains_key(language) {
                 reporter.add(&path, format!("add `{language}` with its subject to the template's `languages`"));
             }
@@ -60,16 +69,11 @@ pub(super) fn lay_out(
     content: &mut TemplateContent,
 ) {
     let Some(blocks) = &body.blocks else { return };
-    let language = translation
-        .and_then(Language::new)
-        .or_else(|| brand.language.clone())
-        .or_else(|| Language::new(LANGUAGES[0]))
-        .expect("the tag for English is valid");
     let (field, preview_text) = match translation {
         Some(name) => (format!("languages.{name}.preview_text"), &body.languages[name].preview_text),
         None => ("preview_text".to_owned(), &body.preview_text),
     };
-    let mut layout = EmailLayout::new(brand, language, field, preview_text.as_deref());
+    let mut layout = EmailLayout::new(brand, translation.and_then(Language::new), field, preview_text.as_deref());
     for (index, block) in blocks.iter().take(BLOCKS_MAX).enumerate() {
         match translation.filter(|name| block.languages.contains_key(*name)) {
             Some(name) => layout.add(index, format!("blocks[{index}].languages.{name}"), &block.translated(name)),
@@ -96,12 +100,18 @@ pub(super) fn variables(body: &TemplateDocument) -> impl Iterator<Item = (String
     })
 }
 
-/// Checks that a template without blocks has a plain-text body in every language.
+/// Checks that a template without blocks has a body in every language.
 fn check_texts(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>) {
-    if body.text.is_none() {
-        reporter.add(&DocumentPath::root().field("text"), "missing field `text`: add it, or `blocks`");
-    }
-    for (name, _) in body.languages.iter().filter(|(_, translation)| translation.text.is_none()) {
-        reporter.add(&DocumentPath::root().field("languages").field(name).field("text"), "missing field `text`");
+    let has_text = |path: &DocumentPath| {
+        let translation =
+            body.languages.iter().find(|(name, _)| *path == DocumentPath::root().field("languages").field(name));
+        translation.map_or(&body.text, |(_, translation)| &translation.text).is_some()
+    };
+    for (path, content) in body.all_content() {
+        if content.derives_text || content.mjml.as_ref().is_some_and(|mjml| mjml.contains("<mj-html-attributes")) {
+            reporter.require_format(DataFormat::PASTED_EMAILS, &path, &["html", "mjml"]);
+        } else if !has_text(&path) {
+            reporter.add(&path.field("text"), "missing field `text`: add it, or `blocks`, `html` or `mjml`");
+        }
     }
 }

@@ -1,11 +1,14 @@
 //! Validates and compiles one journey: its top-level fields, exit rules and steps.
 
+use baton_model::format::DataFormat;
+use baton_model::language::{Language, TranslatedText};
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PolicyId, PurposeId, TopicId};
 use baton_rules::{Expression, HasReferences, ReferenceTarget, RuleSite};
 use jiff::tz::TimeZone;
+use std::collections::BTreeMap;
 
 use crate::design::ExperimentDesigns;
 use crate::digest::DocumentDigest;
@@ -72,7 +75,7 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         goal: goal.ok()?,
         compare: body.compare.clone(),
         budget: body.budget.filter(|_| body.category != Category::Transactional),
-        why: body.why.clone(),
+        why: why(body, cx),
         sensitive: body.sensitive.clone(),
         policies: body.policies.clone(),
         limits: EnrolmentLimits { max_visits: body.limits.max_visits, max_age: body.limits.max_age },
@@ -99,9 +102,6 @@ fn check_top_level_fields(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     }
     check_names(body, cx);
     check_sensitive(body, cx);
-    if let Some(why) = &body.why {
-        cx.check_word(&root.field("why"), why);
-    }
     let spans = [
         ("reentry.min_interval", body.reentry.min_interval),
         ("limits.max_age", body.limits.max_age),
@@ -181,6 +181,27 @@ fn is_in_key(body: &JourneyDocument, property: &str) -> bool {
     key.iter()
         .flat_map(HasReferences::references)
         .any(|it| matches!(it.referent, ReferenceTarget::Property(name) if name == property))
+}
+
+fn why(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<TranslatedText> {
+    let root = DocumentPath::root();
+    cx.reporter.require_format(DataFormat::PASTED_EMAILS, &root, &["languages"]);
+    let mut languages = BTreeMap::new();
+    for (name, translation) in &body.languages {
+        let path = root.field("languages").field(name);
+        cx.check_word(&path.field("why"), &translation.why);
+        match Language::new(name) {
+            _ if body.why.is_none() => cx.error(&path, "there is nothing to translate: add `why` to the journey"),
+            None => cx.error(&path, format!("invalid language `{name}`: expected a code such as `de` or `fr-CA`")),
+            Some(language) if languages.contains_key(&language) => {
+                cx.error(&path, format!("the language `{language}` is listed twice: remove one of them"));
+            }
+            Some(language) => drop(languages.insert(language, translation.why.clone())),
+        }
+    }
+    let original = body.why.clone()?;
+    cx.check_word(&root.field("why"), &original);
+    Some(TranslatedText { original, languages })
 }
 
 /// Checks that the documents which the top-level fields refer to exist.

@@ -1,6 +1,6 @@
 //! Derives the MJML and the plain text of an email from its blocks and the brand. Both are then ordinary Liquid.
 
-use baton_model::brand::{Brand, Palette, Text, Typeface};
+use baton_model::brand::{Brand, LANGUAGES, Palette, Text, Typeface};
 use baton_model::language::Language;
 
 use super::markdown::{self, escape_plain_text, literal};
@@ -20,6 +20,8 @@ pub(crate) struct EmailLayout<'b> {
     brand: &'b Brand,
     palette: Palette,
     language: Language,
+    /// The language is not the default one, so items show their translated names.
+    is_translation: bool,
     mjml: String,
     text: String,
     origins: Vec<BlockOrigin>,
@@ -27,12 +29,24 @@ pub(crate) struct EmailLayout<'b> {
 }
 
 impl<'b> EmailLayout<'b> {
-    /// Begins with the header. `field` is that of the preview text.
-    pub(crate) fn new(brand: &'b Brand, language: Language, field: String, preview_text: Option<&str>) -> Self {
+    /// Begins with the header, in the language of a translation or else the brand's. `field` is that of the preview text.
+    pub(crate) fn new(
+        brand: &'b Brand,
+        translation: Option<Language>,
+        field: String,
+        preview_text: Option<&str>,
+    ) -> Self {
+        let is_translation = translation.is_some();
+        let language = translation.or_else(|| brand.language.clone()).or_else(|| Language::new(LANGUAGES[0]));
+        let language = language.expect("the tag for English is valid");
         let palette = brand.palette();
+        let if_right_to_left = |attribute| if language.is_right_to_left() { attribute } else { "" };
         let mjml = format!(
             include_str!("layout.mjml"),
             language = language,
+            dir = if_right_to_left(" dir=\"rtl\""),
+            direction = if_right_to_left(" direction=\"rtl\""),
+            align = if_right_to_left(" align=\"right\""),
             title = escape_plain_text(&literal(brand.name.as_deref().unwrap_or(brand.text(Text::Email, &language)))),
             preview = escape_plain_text(preview_text.unwrap_or_default()),
             body_font = SANS_SERIF,
@@ -47,6 +61,7 @@ impl<'b> EmailLayout<'b> {
             brand,
             palette,
             language,
+            is_translation,
             mjml,
             text: String::new(),
             origins: vec![BlockOrigin { field, text_start: 0, mjml_start: 0 }],
@@ -139,7 +154,7 @@ impl<'b> EmailLayout<'b> {
             let mjml = format!("<mj-button align=\"center\"{href}>{}</mj-button>", escape_plain_text(label));
             components.push((mjml, format!("{label}: {link}")));
         }
-        components.extend(block.cart.as_ref().map(cart));
+        components.extend(block.cart.as_ref().map(|cart| self.cart(cart)));
         if block.code.is_some() {
             let code = format!("{{{{ vars.{} }}}}", code_variable(index));
             let style = format!("display:inline-block;padding:12px 20px;border:2px dashed {}", self.palette.accent);
@@ -166,9 +181,51 @@ impl<'b> EmailLayout<'b> {
     }
 
     fn products(&mut self, index: usize, products: &ProductsBlock) {
-        let fill =
-            |pattern| with_currency(pattern, products.currency.as_ref()).replace("ITEMS", &products_variable(index));
-        self.push(&fill(include_str!("products.mjml")), &fill(include_str!("products.txt")));
+        let fill = |pattern| {
+            self.item(pattern, &["item"], products.currency.as_ref()).replace("ITEMS", &products_variable(index))
+        };
+        let [mjml, text] = [include_str!("products.mjml"), include_str!("products.txt")].map(fill);
+        self.push(&mjml, &text);
+    }
+
+    /// Returns the MJML and the plain text of a cart: a row for each item in the event's list, or else for the event
+    /// itself.
+    fn cart(&self, block: &CartBlock) -> (String, String) {
+        let list = format!("cart['{}']", block.items);
+        let rows = |pattern: &str| {
+            let row = self.item(pattern, &["item", "cart"], block.currency.as_ref());
+            format!(
+                "{{% assign cart = event.properties %}}\
+                 {{% if {list} %}}{{% for item in {list} limit: {CART_ITEMS_MAX} %}}{row}{{% endfor %}}\
+                 {{% elsif cart.name or cart.title %}}{{% assign item = cart %}}{row}{{% endif %}}"
+            )
+        };
+        let end = if self.language.is_right_to_left() { "left" } else { "right" };
+        let table = format!(
+            "<mj-text font-size=\"15px\"><table role=\"presentation\" width=\"100%\" cellpadding=\"6\">{}</table></mj-text>",
+            rows(&include_str!("cart.mjml").replace("END", end))
+        );
+        (table, rows(include_str!("cart.txt")))
+    }
+
+    /// Fills in the `NAME` and the `PRICE` of an item's pattern. The price has the `currency` of the first of `owners`
+    /// that states one, and only otherwise that of the block.
+    fn item(&self, pattern: &str, owners: &[&str], currency: Option<&String>) -> String {
+        let fallback = currency.map_or_default(|code| format!(" | local_money: '{code}'"));
+        let prices = owners.iter().map(|owner| {
+            (format!("{owner}.currency != blank"), format!("{{{{ item.price | local_money: {owner}.currency }}}}"))
+        });
+        let tag = self.language.to_string().to_lowercase().replace('-', "_");
+        let mut suffixes = vec![format!("_{tag}"), format!("_{}", tag.split('_').next().unwrap_or_default())];
+        suffixes.dedup();
+        suffixes.retain(|_| self.is_translation);
+        let fields = suffixes.iter().flat_map(|suffix| [format!("title{suffix}"), format!("name{suffix}")]);
+        let names = fields
+            .chain(["title".to_owned()])
+            .map(|field| (format!("item.{field}"), format!("{{{{ item.{field} }}}}")));
+        pattern
+            .replace("NAME", &first_of(names, "{{ item.name | default: '' }}"))
+            .replace("PRICE", &first_of(prices, &format!("{{{{ item.price{fallback} }}}}")))
     }
 
     fn footer_link(&mut self, label: Text, url: &str) {
@@ -198,28 +255,10 @@ fn paragraph(text: &str) -> String {
     if text.trim().is_empty() { String::new() } else { format!("{}\n\n", text.trim()) }
 }
 
-/// Returns the MJML and the plain text of a cart: a row for each item in the event's list, or else for the event
-/// itself.
-fn cart(block: &CartBlock) -> (String, String) {
-    let list = format!("cart['{}']", block.items);
-    let rows = |pattern| {
-        let row = with_currency(pattern, block.currency.as_ref());
-        format!(
-            "{{% assign cart = event.properties %}}\
-             {{% if {list} %}}{{% for item in {list} limit: {CART_ITEMS_MAX} %}}{row}{{% endfor %}}\
-             {{% elsif cart.name or cart.title %}}{{% assign item = cart %}}{row}{{% endif %}}"
-        )
-    };
-    let table = format!(
-        "<mj-text font-size=\"15px\"><table role=\"presentation\" width=\"100%\" cellpadding=\"6\">{}</table></mj-text>",
-        rows(include_str!("cart.mjml"))
-    );
-    (table, rows(include_str!("cart.txt")))
-}
-
-/// Replaces the word `MONEY` in a pattern by the filter that formats a price.
-fn with_currency(pattern: &str, currency: Option<&String>) -> String {
-    pattern.replace(" MONEY", &currency.map_or_default(|code| format!(" | local_money: '{code}'")))
+/// Returns the Liquid that prints the first of `choices` whose condition holds. There must be at least one.
+fn first_of(choices: impl Iterator<Item = (String, String)>, otherwise: &str) -> String {
+    let branches: Vec<_> = choices.map(|(condition, output)| format!("{condition} %}}{output}")).collect();
+    format!("{{% if {}{{% else %}}{otherwise}{{% endif %}}", branches.join("{% elsif "))
 }
 
 /// Returns the brand's logo, or else its name. Many email clients do not show a logo with a `data:` URL.

@@ -1,14 +1,14 @@
-//! Converts the Markdown of an email block to HTML and plain text. Liquid values pass through untouched, so a
-//! customer's data is never read as Markdown.
+//! Converts the Markdown of an email block to HTML and plain text. It supports paragraphs, bold, italic, links and
+//! lists, and sends everything else as it was typed. Liquid values pass through untouched, so a customer's data is never
+//! read as Markdown.
+
+mod masks;
 
 use pulldown_cmark::{Event, LinkType, Parser, Tag, TagEnd};
 
-pub(crate) const INVALID_LINK: &str = "expected a link that begins with `https://`, `mailto:`, `tel:` or a value";
-const UNSUPPORTED: &str = "a text can have paragraphs, bold, italic, links and lists: use another block for a \
-    heading, an image or a line, and put `\\` before a character that is meant literally";
+use self::masks::{Mask, MaskedText, Piece, value_at};
 
-/// Surrounds the index of a value while the rest is parsed. Markdown treats this private-use character like a letter.
-const MARK: char = '\u{f8f0}';
+pub(crate) const INVALID_LINK: &str = "expected a link that begins with `https://`, `mailto:`, `tel:` or a value";
 
 /// The result of a conversion. Both strings are Liquid.
 #[derive(Default)]
@@ -17,38 +17,56 @@ pub(crate) struct ConvertedMarkdown {
     pub(crate) plain: String,
 }
 
-/// A string whose Liquid values are replaced by numbered placeholders.
-struct MaskedText<'t> {
-    text: String,
-    values: Vec<&'t str>,
-}
-
 pub(crate) fn convert(markdown: &str, link_colour: &str) -> Result<ConvertedMarkdown, &'static str> {
     let masked = MaskedText::new(markdown);
+    let open_link = |url: &str| format!("<a href=\"{}\" style=\"color:{link_colour}\">", escape_plain_text(url));
     let mut out = ConvertedMarkdown::default();
-    // Mailchimp's merge tags must stay recognisable for their warning.
-    let source = escape_multiplications(&masked.text).replace("*|", "\\*|").replace("|*", "|\\*");
     let mut list_depth = 0;
-    let mut link = String::new();
-    for (event, range) in Parser::new(&source).into_offset_iter() {
+    let mut link = None;
+    for (event, range) in Parser::new(&masked.text).into_offset_iter() {
         match event {
-            Event::Text(text) | Event::InlineHtml(text) | Event::Html(text) => out.push(&escape(&text), &text),
+            Event::Text(text) | Event::InlineHtml(text) | Event::Html(text) => {
+                for piece in masked.pieces(&text) {
+                    let plain = typed(piece);
+                    match piece {
+                        Piece::Masked(Mask::Address(_)) if link.is_none() => {
+                            let url =
+                                if plain.starts_with("www.") { format!("https://{plain}") } else { plain.clone() };
+                            out.push(&format!("{}{}</a>", open_link(&url), escape_plain_text(&plain)), &plain);
+                        }
+                        Piece::Masked(Mask::Value(value)) => out.push(value, value),
+                        Piece::Masked(Mask::Address(_)) => out.push(&escape_plain_text(&plain), &plain),
+                        // Only indented lines and those that begin with a tag come with their line break.
+                        _ => out.push(&escape(&plain).replace('\n', "<br />"), &plain),
+                    }
+                }
+            }
             Event::SoftBreak | Event::HardBreak => out.push("<br />", "\n"),
-            Event::Start(Tag::Paragraph | Tag::HtmlBlock) => out.push("<p style=\"margin:0 0 12px\">", ""),
-            Event::End(TagEnd::Paragraph | TagEnd::HtmlBlock) => out.push("</p>", "\n\n"),
+            Event::Start(Tag::Paragraph | Tag::HtmlBlock | Tag::CodeBlock(_)) => {
+                out.push("<p style=\"margin:0 0 12px\">", "");
+            }
+            Event::End(TagEnd::Paragraph | TagEnd::HtmlBlock | TagEnd::CodeBlock) => {
+                out.html.truncate(out.html.trim_end_matches("<br />").len());
+                out.plain.truncate(out.plain.trim_end_matches('\n').len());
+                out.push("</p>", "\n\n");
+            }
             Event::Start(Tag::Strong) => out.push("<strong>", ""),
             Event::End(TagEnd::Strong) => out.push("</strong>", ""),
             Event::Start(Tag::Emphasis) => out.push("<em>", ""),
             Event::End(TagEnd::Emphasis) => out.push("</em>", ""),
             Event::Start(Tag::Link { link_type, dest_url, .. }) => {
-                link = if link_type == LinkType::Email { format!("mailto:{dest_url}") } else { dest_url.into_string() };
-                if !is_link(&masked.restore(&link)) {
+                let scheme = if link_type == LinkType::Email { "mailto:" } else { "" };
+                let url = scheme.to_owned() + &masked.pieces(&dest_url).map(typed).collect::<String>();
+                if !is_link(&url) {
                     return Err(INVALID_LINK);
                 }
-                out.push(&format!("<a href=\"{}\" style=\"color:{link_colour}\">", escape(&link)), "");
+                out.push(&open_link(&url), "");
+                link = Some(url);
             }
-            Event::End(TagEnd::Link) if out.plain.ends_with(link.trim_start_matches("mailto:")) => out.push("</a>", ""),
-            Event::End(TagEnd::Link) => out.push("</a>", &format!(" ({link})")),
+            Event::End(TagEnd::Link) => {
+                let url = link.take().filter(|url| !out.plain.ends_with(url.trim_start_matches("mailto:")));
+                out.push("</a>", &url.map_or_default(|url| format!(" ({url})")));
+            }
             Event::Start(Tag::List(start)) => {
                 let tag = if start.is_some() { "ol" } else { "ul" };
                 out.push(&format!("<{tag} style=\"margin:0 0 12px\">"), if list_depth == 0 { "" } else { "\n" });
@@ -59,16 +77,31 @@ pub(crate) fn convert(markdown: &str, link_colour: &str) -> Result<ConvertedMark
                 list_depth -= 1;
             }
             // A number stays as it was typed, because it may be a date.
-            Event::Start(Tag::Item) => match source[range].trim_start().split(['.', ')']).next().map(str::parse::<u32>)
-            {
-                Some(Ok(number)) => out.push(&format!("<li value=\"{number}\">"), &format!("{number}. ")),
-                _ => out.push("<li>", "- "),
-            },
+            Event::Start(Tag::Item) => {
+                match masked.text[range].trim_start().split(['.', ')']).next().map(str::parse::<u32>) {
+                    Some(Ok(number)) => out.push(&format!("<li value=\"{number}\">"), &format!("{number}. ")),
+                    _ => out.push("<li>", "- "),
+                }
+            }
             Event::End(TagEnd::Item) => out.push("</li>", if out.plain.ends_with('\n') { "" } else { "\n" }),
-            _ => return Err(UNSUPPORTED),
+            // The masks hide all other syntax.
+            _ => {}
         }
     }
-    Ok(ConvertedMarkdown { html: masked.restore(&out.html), plain: masked.restore(out.plain.trim_end()) })
+    out.plain.truncate(out.plain.trim_end().len());
+    Ok(out)
+}
+
+/// Whether a text has syntax that a node with data format 10 refuses.
+pub(crate) fn has_unsupported_markdown(markdown: &str) -> bool {
+    Parser::new(markdown).any(|event| {
+        matches!(
+            event,
+            Event::Code(_)
+                | Event::Rule
+                | Event::Start(Tag::Heading { .. } | Tag::BlockQuote(_) | Tag::CodeBlock(_) | Tag::Image { .. })
+        )
+    })
 }
 
 pub(crate) fn is_link(link: &str) -> bool {
@@ -79,8 +112,14 @@ pub(crate) fn is_link(link: &str) -> bool {
 
 /// Escapes plain text for HTML, and leaves its Liquid values untouched.
 pub(crate) fn escape_plain_text(words: &str) -> String {
-    let masked = MaskedText::new(words.trim());
-    masked.restore(&escape(&masked.text))
+    let mut escaped = String::new();
+    let mut rest = words.trim();
+    while let Some(start) = rest.find("{{") {
+        let value = value_at(&rest[start..]).unwrap_or_default();
+        escaped.extend([&escape(&rest[..start]), value]);
+        rest = &rest[start + value.len()..];
+    }
+    escaped + &escape(rest)
 }
 
 /// The Liquid that prints a string as it is.
@@ -88,17 +127,12 @@ pub(crate) fn literal(text: &str) -> String {
     text.replace('{', "{{ '{' }}")
 }
 
-/// Escapes each `*` between two digits, so that `2*50g or 3*100g` has no italics.
-fn escape_multiplications(markdown: &str) -> String {
-    let mut escaped = String::new();
-    for (index, piece) in markdown.split('*').enumerate() {
-        if index > 0 {
-            let is_digit = |sign: char| sign.is_ascii_digit();
-            escaped += if escaped.ends_with(is_digit) && piece.starts_with(is_digit) { "\\*" } else { "*" };
-        }
-        escaped += piece;
+/// Returns the text that a piece stands for. An address loses the escapes that Markdown allows in it.
+fn typed(piece: Piece<'_>) -> String {
+    match piece {
+        Piece::Text(text) | Piece::Masked(Mask::Value(text) | Mask::Literal(text)) => text.to_owned(),
+        Piece::Masked(Mask::Address(url)) => url.replace("\\_", "_").replace("\\*", "*").replace("&amp;", "&"),
     }
-    escaped
 }
 
 fn escape(text: &str) -> String {
@@ -112,27 +146,58 @@ impl ConvertedMarkdown {
     }
 }
 
-impl<'t> MaskedText<'t> {
-    fn new(source: &'t str) -> Self {
-        let mut masked = Self { text: String::new(), values: Vec::new() };
-        for piece in source.split_inclusive("}}") {
-            let (words, value) = piece.split_at(piece.find("{{").unwrap_or(piece.len()));
-            masked.text += &words.replace(MARK, "");
-            if !value.is_empty() {
-                masked.text.push(MARK);
-                masked.text += &masked.values.len().to_string();
-                masked.text.push(MARK);
-                masked.values.push(value);
-            }
-        }
-        masked
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn html(markdown: &str) -> String {
+        let html = convert(markdown, "").unwrap().html;
+        html.replace(" style=\"color:\"", "").replace(" style=\"margin:0 0 12px\"", "")
     }
 
-    fn restore(&self, text: &str) -> String {
-        let value = |index: &str| self.values.get(index.parse::<usize>().ok()?).copied();
-        text.split(MARK)
-            .enumerate()
-            .map(|(position, piece)| if position % 2 == 1 { value(piece).unwrap_or(piece) } else { piece })
-            .collect()
+    #[test]
+    fn what_is_not_formatting_is_sent_as_it_was_typed() {
+        for text in [
+            "Liebe Kund*innen und Leser*innen",
+            "2*50g or {{ vars.n }}*100g",
+            "Follow https://social.example/_teehaus_ and www.shop.example/*/a*b.",
+            "# 1 in tea\n## Green",
+            "Yours\n--\nAda",
+            "Title\n=====",
+            "***",
+            "> We love it",
+            "Use `TEA10` or ```TEA20```",
+            "```\nTEA10\n```",
+            "~~~\nTEA10",
+            "![Pot](https://shop.example/pot.png)",
+            "[1]: https://shop.example/terms",
+            "- # one\n- > two",
+            "<b>one\ntwo</b>",
+            "Hi *|FNAME|* and *|LNAME|*",
+        ] {
+            assert_eq!(convert(text, "").unwrap().plain, text);
+        }
+        assert_eq!(html("Dear Ada\n\n    Indented\n    twice"), "<p>Dear Ada</p><p>Indented<br />twice</p>");
+    }
+
+    #[test]
+    fn a_pasted_address_becomes_a_link_without_the_punctuation_around_it() {
+        for (text, expected) in [
+            ("See https://a.example/_b_.", "See [https://a.example/_b_]https://a.example/_b_</a>."),
+            ("(https://a.example/b_(c))", "([https://a.example/b_(c)]https://a.example/b_(c)</a>)"),
+            ("**www.a.example**", "<strong>[https://www.a.example]www.a.example</a></strong>"),
+            ("_see https://a.example_", "<em>see [https://a.example]https://a.example</a></em>"),
+            ("<https://a.example?b=1&c=2>", "[https://a.example?b=1&amp;c=2]https://a.example?b=1&amp;c=2</a>"),
+            ("https://a.example/{{ vars.b }}!", "[https://a.example/{{ vars.b }}]https://a.example/{{ vars.b }}</a>!"),
+            ("[https://a.example](https://b.example/c.)", "[https://b.example/c.]https://a.example</a>"),
+            ("[Shop][1]\n\n[1]: https://a.example", "[https://a.example]Shop</a>"),
+            ("*very* **good**", "<em>very</em> <strong>good</strong>"),
+        ] {
+            assert_eq!(
+                html(text).replace("<a href=\"", "[").replace("\">", "]"),
+                format!("<p>{expected}</p>"),
+                "{text}"
+            );
+        }
     }
 }

@@ -205,7 +205,9 @@ impl PreviewContext {
         message.extend(current.locale_fields(&zone));
         let has_view = is_mail && known.has_browser_view;
         if let Some((journey, (_, step))) = journey.zip(sample.step.as_ref()) {
-            message.extend(journey.message_fields(step, has_view, |form| self.links.test_form_link(form)));
+            let translation = known.translation_for(language.as_ref());
+            let link = |form| self.links.test_form_link(form);
+            message.extend(journey.message_fields(step, translation.as_ref(), has_view, link));
         } else if has_view {
             message.extend(
                 self.links.test_form_link(FormLink::BrowserView).map(|url| (VIEW_URL.to_owned(), url.as_str().into())),

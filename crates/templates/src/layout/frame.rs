@@ -76,6 +76,11 @@ pub(super) fn split_at_placeholders(html: &str) -> impl Iterator<Item = (&str, O
     })
 }
 
+/// Whether a part of a frame stands for a value.
+pub(crate) fn has_placeholder(html: &str) -> bool {
+    html.contains(OPEN)
+}
+
 /// Counts the unbroken placeholders.
 pub(super) fn count_placeholders(html: &[u8]) -> usize {
     split_at_placeholders(&String::from_utf8_lossy(html)).filter(|(_, index)| index.is_some()).count()

@@ -28,23 +28,35 @@ const IN_COLUMN: &[&str] = &[
     "mj-text",
 ];
 
-const IN_HEAD: &[&str] = &["mj-attributes", "mj-breakpoint", "mj-font", "mj-preview", "mj-raw", "mj-style", "mj-title"];
+const IN_HEAD: &[&str] = &[
+    "mj-attributes",
+    "mj-breakpoint",
+    "mj-font",
+    "mj-html-attributes",
+    "mj-preview",
+    "mj-raw",
+    "mj-style",
+    "mj-title",
+];
 
 #[rustfmt::skip]
 const COMPONENTS: &[(&str, AllowedContent)] = &[
-    ("mjml",                 AllowedContent::Components(&["mj-head", "mj-body"])),
+    ("mjml",                 AllowedContent::Components(&["mj-head", "mj-body", "mj-raw"])),
     ("mj-body",              AllowedContent::Components(&["mj-hero", "mj-raw", "mj-section", "mj-wrapper"])),
     ("mj-wrapper",           AllowedContent::Components(&["mj-hero", "mj-raw", "mj-section"])),
     ("mj-section",           AllowedContent::Components(&["mj-column", "mj-group", "mj-raw"])),
     ("mj-group",             AllowedContent::Components(&["mj-column", "mj-raw"])),
     ("mj-column",            AllowedContent::Components(IN_COLUMN)),
     ("mj-hero",              AllowedContent::Components(IN_COLUMN)),
-    ("mj-accordion",         AllowedContent::Components(&["mj-accordion-element"])),
-    ("mj-accordion-element", AllowedContent::Components(&["mj-accordion-text", "mj-accordion-title"])),
+    ("mj-accordion",         AllowedContent::Components(&["mj-accordion-element", "mj-raw"])),
+    ("mj-accordion-element", AllowedContent::Components(&["mj-accordion-text", "mj-accordion-title", "mj-raw"])),
     ("mj-carousel",          AllowedContent::Components(&["mj-carousel-image"])),
-    ("mj-navbar",            AllowedContent::Components(&["mj-navbar-link"])),
-    ("mj-social",            AllowedContent::Components(&["mj-social-element"])),
+    ("mj-navbar",            AllowedContent::Components(&["mj-navbar-link", "mj-raw"])),
+    ("mj-social",            AllowedContent::Components(&["mj-social-element", "mj-raw"])),
     ("mj-head",              AllowedContent::Components(IN_HEAD)),
+    ("mj-html-attributes",   AllowedContent::Components(&["mj-selector"])),
+    ("mj-selector",          AllowedContent::Components(&["mj-html-attribute"])),
+    ("mj-html-attribute",    AllowedContent::Raw),
     ("mj-attributes",        AllowedContent::Defaults),
     ("mj-accordion-text",    AllowedContent::Raw),
     ("mj-accordion-title",   AllowedContent::Raw),

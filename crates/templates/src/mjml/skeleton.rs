@@ -9,10 +9,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use baton_mail::html_to_text;
+
 use crate::compiled_part::BODY_BYTES_MAX;
 use crate::error::LiquidError;
 use crate::mjml::MjmlShape;
 use crate::mjml::components::{self, AllowedContent};
+use crate::mjml::selectors::{self, SelectorRule};
 use crate::mjml::tags::{MjmlLexer, MjmlTag, MjmlToken};
 use crate::output::{BoundedOutput, OutputFullError};
 
@@ -35,6 +38,16 @@ const COPIED_ATTRIBUTES: [&str; 4] = ["alt", "href", "src", "title"];
 /// Delimits the number of a placeholder. `mrml` never emits this character, and it is escaped in values.
 const MARK: char = '`';
 
+/// The comment in which the content of an `mj-raw` passes through a component for which `mrml` allows none.
+const RAW_START: &str = "<!--mj-raw:";
+const RAW_END: &str = ":mj-raw-->";
+
+/// The components for which MJML allows an `mj-raw`, and `mrml` does not.
+const WITHOUT_RAW: [&str; 5] = ["mjml", "mj-accordion", "mj-accordion-element", "mj-navbar", "mj-social"];
+
+/// The attributes of `<mjml>` that have an effect. MJML ignores any other.
+const ROOT_ATTRIBUTES: [&str; 3] = ["dir", "lang", "owa"];
+
 const INCOMPLETE_DOCUMENT: &str =
     "incomplete MJML document: put `<mjml><mj-body>` before the sections and `</mj-body></mjml>` after them";
 
@@ -48,6 +61,14 @@ pub(super) struct MjmlSkeleton<'a> {
     open: Vec<Component<'a>>,
     /// The number of components of each name, excluding those that only set defaults.
     counts: BTreeMap<&'a str, usize>,
+    /// The inline styles and the attributes that selectors set.
+    pub(super) rules: Vec<SelectorRule>,
+    /// The `path` of the `mj-selector` that is open.
+    selector: &'a str,
+    /// What goes before the document type.
+    file_start: String,
+    /// The byte of the source at which the first text outside a component is.
+    pub(super) first_ignored: Option<usize>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -56,6 +77,8 @@ struct Component<'a> {
     at: usize,
     name: &'a str,
     allowed: AllowedContent,
+    /// `mrml` does not support it in this place, so the skeleton has no tags for it.
+    is_withheld: bool,
 }
 
 impl<'a> MjmlSkeleton<'a> {
@@ -67,16 +90,14 @@ impl<'a> MjmlSkeleton<'a> {
             match token {
                 MjmlToken::Open(tag) => {
                     let component = skeleton.admit(at, tag.name, shape)?;
-                    skeleton.open(component, &tag, &mut tags);
+                    if component.is_withheld {
+                        skeleton.withhold(component, &tag, &mut tags)?;
+                    } else {
+                        skeleton.open(component, &tag, &mut tags);
+                    }
                 }
                 MjmlToken::Close(name) => skeleton.close(at, name)?,
-                MjmlToken::Text if shape == MjmlShape::Preview => {}
-                MjmlToken::Text => {
-                    return Err(LiquidError::new(
-                        at,
-                        "text is not allowed between components: move it into `<mj-text>`",
-                    ));
-                }
+                MjmlToken::Text => skeleton.first_ignored = skeleton.first_ignored.or(Some(at)),
             }
         }
         match skeleton.open.last() {
@@ -91,7 +112,8 @@ impl<'a> MjmlSkeleton<'a> {
     /// Replaces the placeholders in the HTML that `mrml` produced.
     pub(super) fn fill_placeholders(&self, layout: &str) -> Result<String, OutputFullError> {
         let mut html = BoundedOutput::new(BODY_BYTES_MAX);
-        for (position, piece) in layout.split(MARK).enumerate() {
+        html.push(&self.file_start)?;
+        for (position, piece) in layout.replace(RAW_START, "").replace(RAW_END, "").split(MARK).enumerate() {
             let number = if position % 2 == 1 { piece.parse::<usize>().ok() } else { None };
             html.push(number.and_then(|number| self.extracted.get(number)).map_or(piece, |kept| kept))?;
         }
@@ -123,12 +145,17 @@ impl<'a> MjmlSkeleton<'a> {
                 AllowedContent::Components(_) if parent.name != name => {
                     return Err(refused(components::misplaced_message(name, parent.name)));
                 }
-                AllowedContent::Defaults => return Ok(Component { at, name, allowed: AllowedContent::Nothing }),
+                AllowedContent::Defaults => {
+                    return Ok(Component { at, name, allowed: AllowedContent::Nothing, is_withheld: false });
+                }
                 _ => return Err(parent.not_closed()),
             },
         }
         self.count(name).map_err(refused)?;
-        Ok(Component { at, name, allowed })
+        let is_in = |names: &[&str]| self.open.last().is_some_and(|parent| names.contains(&parent.name));
+        let is_withheld =
+            name == "mj-selector" || name.starts_with("mj-html-") || (name == "mj-raw" && is_in(&WITHOUT_RAW));
+        Ok(Component { at, name, allowed, is_withheld })
     }
 
     fn count(&mut self, name: &'a str) -> Result<(), String> {
@@ -146,7 +173,12 @@ impl<'a> MjmlSkeleton<'a> {
     fn open(&mut self, component: Component<'a>, tag: &MjmlTag<'a>, tags: &mut MjmlLexer<'a>) {
         self.components.insert(self.mjml.len(), component);
         self.mjml.extend(["<", tag.name]);
-        for (name, value) in &tag.attributes {
+        let is_inline = tag.name == "mj-style" && tag.attribute("inline") == Some("inline");
+        let has_effect = |name: &str| match tag.name {
+            "mjml" => ROOT_ATTRIBUTES.contains(&name),
+            _ => !is_inline,
+        };
+        for (name, value) in tag.attributes.iter().filter(|(name, _)| has_effect(name)) {
             self.mjml.extend([" ", name, "=\""]);
             if value.len() > VALUE_BYTES_MAX || COPIED_ATTRIBUTES.contains(name) {
                 self.extract(without_quotes(value));
@@ -162,15 +194,55 @@ impl<'a> MjmlSkeleton<'a> {
         self.open.push(component);
         if component.allowed == AllowedContent::Raw {
             let content = tags.content();
+            if is_inline {
+                let (rules, rest) = selectors::split_style_sheet(content);
+                self.rules.extend(rules);
+                return self.extract(rest.into());
+            }
             // The title is also the value of an attribute.
             self.extract(if tag.name == "mj-title" { without_quotes(content) } else { content.into() });
         }
     }
 
+    /// Opens a component that takes effect without `mrml`.
+    fn withhold(
+        &mut self,
+        component: Component<'a>,
+        tag: &MjmlTag<'a>,
+        tags: &mut MjmlLexer<'a>,
+    ) -> Result<(), LiquidError> {
+        let refused = |reason: &str| LiquidError::new(component.at, format!("`<{}>` {reason}", tag.name));
+        let is_in_root = self.open.last().is_some_and(|parent| parent.name == "mjml");
+        let content = if component.allowed == AllowedContent::Raw && !tag.is_closed { tags.content() } else { "" };
+        match tag.name {
+            "mj-selector" => {
+                let path = tag.attribute("path").filter(|path| selectors::is_supported(path));
+                self.selector = path.ok_or_else(|| refused("needs a `path` with selectors of CSS 2.1"))?;
+            }
+            "mj-html-attribute" => {
+                let is_name =
+                    |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_:".contains(&byte));
+                let name = tag.attribute("name").filter(is_name).ok_or_else(|| refused("needs a valid `name`"))?;
+                let selector = self.selector.to_owned();
+                self.rules.push(SelectorRule { selector, attribute: name.to_owned(), value: html_to_text(content) });
+            }
+            "mj-raw" if tag.attribute("position") == Some("file-start") => self.file_start.extend([content, "\n"]),
+            "mj-raw" if is_in_root => self.first_ignored = self.first_ignored.or(Some(component.at)),
+            "mj-raw" => {
+                self.mjml.push_str(RAW_START);
+                self.extract(content.into());
+                self.mjml.push_str(RAW_END);
+            }
+            _ => {}
+        }
+        self.open.extend((!tag.is_closed).then_some(component));
+        Ok(())
+    }
+
     fn close(&mut self, at: usize, name: &str) -> Result<(), LiquidError> {
         match self.open.pop() {
             Some(open) if open.name == name => {
-                if open.allowed != AllowedContent::Nothing {
+                if open.allowed != AllowedContent::Nothing && !open.is_withheld {
                     self.mjml.extend(["</", name, ">"]);
                 }
                 Ok(())
@@ -202,7 +274,7 @@ impl<'a> MjmlSkeleton<'a> {
 
 impl Component<'_> {
     fn not_closed(&self) -> LiquidError {
-        let Self { at, name, allowed } = *self;
+        let Self { at, name, allowed, .. } = *self;
         let advice = if allowed == AllowedContent::Nothing {
             "end it with `/>`".to_owned()
         } else {

@@ -19,6 +19,13 @@ pub(super) struct MjmlTag<'a> {
     pub(super) is_closed: bool,
 }
 
+impl<'a> MjmlTag<'a> {
+    /// Returns the value of an attribute.
+    pub(super) fn attribute(&self, name: &str) -> Option<&'a str> {
+        self.attributes.iter().find(|(known, _)| *known == name).map(|(_, value)| *value)
+    }
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MjmlLexer<'a> {
     source: &'a str,
@@ -30,7 +37,7 @@ impl<'a> MjmlLexer<'a> {
         Self { source, at: 0 }
     }
 
-    /// Returns the byte offset of the next token and the token, skipping comments.
+    /// Returns the byte offset of the next token and the token, skipping comments and declarations.
     pub(super) fn next(&mut self) -> Result<Option<(usize, MjmlToken<'a>)>, LiquidError> {
         loop {
             self.skip_spaces();
@@ -40,7 +47,9 @@ impl<'a> MjmlLexer<'a> {
             }
             if self.eat("<!--") {
                 self.until("-->").ok_or_else(|| LiquidError::new(at, "the comment is not closed: `-->` is missing"))?;
-            } else if !self.skip_empty_raw() {
+            } else if self.eat("<?") || self.eat("<!") {
+                self.until(">");
+            } else if !self.eat("\u{feff}") && !self.skip_empty_raw() {
                 return Ok(Some((at, self.token()?)));
             }
         }
@@ -109,7 +118,7 @@ impl<'a> MjmlLexer<'a> {
     }
 
     fn name(&mut self) -> Option<&'a str> {
-        let name = self.take_while(|char| char.is_ascii_alphanumeric() || matches!(char, '-' | '_'));
+        let name = self.take_while(|char| char.is_ascii_alphanumeric() || matches!(char, '-' | '_' | ':'));
         name.starts_with(|char: char| char.is_ascii_alphabetic()).then_some(name)
     }
 

@@ -143,6 +143,25 @@ fn content_and_attribute_values_are_preserved() {
 }
 
 #[test]
+fn selectors_set_styles_and_attributes_and_stray_text_is_left_out() {
+    let mjml = r#"<mjml owa="desktop"><mj-head>
+<mj-style inline="inline">p.big { color: red } p { color: blue } a:hover { color: green }</mj-style>
+<mj-html-attributes><mj-selector path=".lead p"><mj-html-attribute name="data-id">7</mj-html-attribute></mj-selector>
+</mj-html-attributes></mj-head><mj-body>stray<mj-section><mj-column>
+<mj-text css-class="lead"><p class="big" style="margin:0">A</p></mj-text><mj-text><p>B</p></mj-text>
+</mj-column></mj-section></mj-body></mjml>"#;
+    let html = render(mjml, "").unwrap();
+    for expected in [
+        r#"<p class="big" data-id="7" style="color: blue;color: red;margin:0">A"#,
+        r#"<p style="color: blue">B"#,
+        "a:hover{color: green}",
+    ] {
+        assert!(html.contains(expected), "{expected} in {html}");
+    }
+    assert!(!html.contains("stray"));
+}
+
+#[test]
 fn errors_are_reported_at_publish_with_positions() {
     let check = |mjml: String, expected: &str| {
         let set = compile(&mjml);
@@ -156,7 +175,6 @@ fn errors_are_reported_at_publish_with_positions() {
         "3:10 unknown MJML component `<mj-txt>`: did you mean `<mj-text>`?",
     );
     check(in_column("<p>Hi</p>"), "2:1 unknown MJML component `<p>`: put HTML inside `<mj-text>`");
-    check(in_column(" Hi"), "2:2 text is not allowed between components");
     check(in_section("<mj-text/>"), "2:1 `<mj-text>` is not allowed in `<mj-section>`: move it into `<mj-column>` or");
     check(in_column("<mj-text>Hi\n<mj-divider/>"), "2:1 `<mj-text>` is not closed: `</mj-text>` is missing");
     check(in_column("<mj-image src='a'>"), "2:1 `<mj-image>` is not closed: end it with `/>`");
@@ -173,14 +191,13 @@ fn errors_are_reported_at_publish_with_positions() {
         in_head("<mj-attributes><mj-class/></mj-attributes>"),
         "2:16 `<mj-class>` is missing a required attribute: add `name=",
     );
-    check(in_head("<mj-style inline='inline'>a {}</mj-style>"), "2:1 `<mj-style>` cannot be inlined");
     check("<mj-section/>".to_owned(), "1:1 incomplete MJML document");
     check("<mjml/>".to_owned(), "1:1 incomplete MJML document");
     let nested = "{% if customer.a %}{% for b in customer.b %}{% else %}\n<mj-a/>{% endfor %}{% else %}{% endif %}";
     check(in_column(nested), "3:1 unknown MJML component `<mj-a>`");
     check(
-        in_column("{% case customer.a %}{% when 1 %}{% when 2 %}\nHi{% else %}{% endcase %}"),
-        "3:1 text is not allowed",
+        in_column("{% case customer.a %}{% when 1 %}{% when 2 %}\n<mj-a/>{% else %}{% endcase %}"),
+        "3:1 unknown MJML component",
     );
     check(in_body("{% render 'card' %}"), "2:11 in template `card`: `<mj-column>` is not allowed in `<mj-body>`");
     check(in_body("{% render 'plain' %}"), "2:11 template `plain` has no `mjml`");
@@ -194,7 +211,7 @@ fn value_dependent_errors_fail_at_rendering() {
         assert!(error.starts_with("mjml of template `mail`") && error.contains(expected), "{error}");
         assert!(!error.contains("Ada"), "{error}");
     };
-    check(in_column("{{ customer.name }}"), "<mj-text>Ada</mj-text>", "text is not allowed between components");
+    assert!(!render(&in_column("{{ customer.name }}"), "<mj-text>Ada</mj-text>").unwrap().contains("Ada"));
     check(in_column("<mj-image {{ customer.name }}/>"), "href='Ada'", "with both quotes");
     check(in_body("{{ customer.name | raw }}"), "<mj-include path='Ada'/>", "cannot load files");
     check(in_body("{% for n in (1..5000) %}<mj-wrapper>{% endfor %}</mj-wrapper>"), "", "is not closed");

@@ -38,9 +38,10 @@ pub fn render_request(
         if let Some(journey) =
             library.load(permit.version).ok().flatten().and_then(|own| own.journeys.get(&permit.journey))
         {
-            let has_view = kind == Some(ChannelKind::Email)
-                && definitions.templates.get(&permit.template).is_some_and(|template| template.has_browser_view);
-            message.extend(journey.message_fields(&permit.step, has_view, form_link));
+            let template = definitions.templates.get(&permit.template);
+            let has_view = kind == Some(ChannelKind::Email) && template.is_some_and(|it| it.has_browser_view);
+            let language = template.and_then(|it| it.translation_for(permit.language.as_ref()));
+            message.extend(journey.message_fields(&permit.step, language.as_ref(), has_view, form_link));
         }
     }
     let mut customer_fields = permit.customer;
