@@ -29,7 +29,7 @@ kind: Template
 id: receipt
 subject: "Thank you, {{ customer.name | default: 'dear customer' }}"
 text: "{{ customer.note | default: 'Your tea is on its way.' }}"
-html: "<h1>Thank you, {{ customer.name | default: 'dear customer' }}</h1><script>document.write('it runs')</script><img alt='' src='/console/icon.svg'>"
+html: "<h1>Thank you, {{ customer.name | default: 'dear customer' }}</h1><script>document.write('it runs')</script>{% raw %}<img alt='' src='/console/icon.svg'>{% endraw %}"
 ---
 {kind: Journey, id: receipt, category: transactional, entry: {event: Paid}, steps: [{id: tell, message: {channel: email, template: receipt}}]}
 ---

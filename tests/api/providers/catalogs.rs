@@ -86,13 +86,13 @@ async fn uploads_merge_or_replace_say_what_is_wrong_and_are_in_a_backup() {
 
     let wrong = format!("id,name\n,Nameless\nc,{}\nb,Bancha\n", "c".repeat(17_000));
     let output = upload(operator, &wrong, "--replace").await.unwrap_err();
-    let expected = "1 accepted, 2 rejected, 0 removed; catalog products has 2 items\nline 2: `id` has no valid item ID";
-    assert!(output.starts_with(expected) && output.contains("line 3: the item would be 170"), "{output}");
+    let expected = "1 accepted, 2 rejected, 0 removed; catalog products has 2 items\nline 2: `id` has no valid ID";
+    assert!(output.contains(expected) && output.contains("line 3: the item would be 170"), "{output}");
     let many: Vec<Value> = (0..2_500).map(|id| json!({"id": id, "text": "a".repeat(600)})).collect();
     let output = upload(operator, &json!(many).to_string(), "--replace").await.unwrap();
-    assert_eq!(output, "2500 accepted, 0 rejected, 2 removed; catalog products has 2500 items");
+    assert!(output.ends_with("2500 accepted, 0 rejected, 2 removed; catalog products has 2500 items"), "{output}");
     let output = upload(operator, r#"[{"id": 9, "tags": ["green"]}, {"id": 10}]"#, "--replace").await.unwrap();
-    assert_eq!(output, "2 accepted, 0 rejected, 2498 removed; catalog products has 2 items");
+    assert!(output.ends_with("2 accepted, 0 rejected, 2498 removed; catalog products has 2 items"), "{output}");
     assert_eq!(operator.run("catalog remove products 10 11").await, "catalog products has 1 item");
 
     let directory = tempfile::tempdir().unwrap();

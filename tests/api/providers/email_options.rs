@@ -80,7 +80,7 @@ async fn every_email_recipe_sends_copies_headers_and_attachments() {
         },
         "resend": {
             "/cc": [cc], "/bcc": [bcc], "/headers/X-Order": header,
-            "/attachments": [{"filename": name, "content": content}],
+            "/attachments": [{"filename": name, "content_type": kind, "content": content}],
         },
         "sendgrid": {
             "/personalizations/0/cc": [{"email": cc}], "/personalizations/0/bcc": [{"email": bcc}],
