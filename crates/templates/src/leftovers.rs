@@ -1,5 +1,6 @@
 //! Finds mistakes in a template. Links that cannot work in an inbox and foreign merge tags, which are left over from a
-//! starter template or from another product, are refused. Lesser ones, such as an email too long for Gmail, get warnings.
+//! starter template or from another product, are refused. Lesser ones, such as an email that is too long for Gmail,
+//! get warnings.
 
 mod dead_links;
 mod merge_tags;
@@ -208,14 +209,15 @@ mod tests {
             "[LINK_UNSUBSCRIBE]",
             "[unsubscribe]",
             "[name,fallback=you]",
-            "*%7CEMAIL%7C*",
+            "*|DATE:d/m/y|*",
             "[[SHORT_PERMALINK]]",
         ] {
             check(&format!("Grüße {tag}!"), &[tag]);
             check(&format!("<a href='{tag}'>"), &[tag]);
             check(&format!("{{{{ '{tag}' }}}} {{% raw %}}{tag}{{% endraw %}}"), &[]);
         }
-        check("<unsubscribe>Leave</unsubscribe>", &["<unsubscribe>"]);
+        check("<unsubscribe class=a>Leave</unsubscribe> <unsubscribe@shop.test>", &["<unsubscribe"]);
+        check("https://shop.test/?a=*%7CEMAIL%7C*&b=%7B%7B%20name%20%7D%7D", &["*%7C", "%7B%7B"]);
         check("20%off, https://shop.test/%C3%BCber%20uns {%else%} ${{ vars.price }} {{ now | date: '%Y-%m-%d' }}", &[]);
         check(r#"<style>a{color:red}[data_x]{margin:0}</style> [URGENT] {{name}} {"name": 1} [if mso]"#, &[]);
     }

@@ -165,8 +165,8 @@ impl SuppressionList {
         Ok(!self.write(changes.await?).await?.is_empty())
     }
 
-    /// Links an id, and the `last` addresses of its erased customer, to the addresses at which the person has just opted
-    /// out through one of their old messages.
+    /// Links an id, and the `last` addresses of its erased customer, to the addresses at which the person has just
+    /// opted out through one of their old messages.
     pub async fn link_reported(
         &self,
         id: ErasureId,

@@ -90,8 +90,8 @@ pub struct ProductsBlock {
     /// How many items `recommender` or `recent` chooses. Defaults to 3.
     #[schemars(range(min = 1, max = PRODUCTS_MAX))]
     pub count: Option<usize>,
-    /// The currency of prices that are numbers, such as `EUR`, unless the item has a `currency`. Without either, a price
-    /// is printed as it is stored.
+    /// The currency of prices that are numbers, such as `EUR`, unless the item has a `currency`. Without either, a
+    /// price is printed as it is stored.
     pub currency: Option<String>,
 }
 

@@ -29,7 +29,8 @@ pub(crate) struct EmailLayout<'b> {
 }
 
 impl<'b> EmailLayout<'b> {
-    /// Begins with the header, in the language of a translation or else the brand's. `field` is that of the preview text.
+    /// Begins with the header, in the language of a translation or else the brand's. `field` is that of the preview
+    /// text.
     pub(crate) fn new(
         brand: &'b Brand,
         translation: Option<Language>,

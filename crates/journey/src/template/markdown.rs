@@ -1,6 +1,6 @@
 //! Converts the Markdown of an email block to HTML and plain text. It supports paragraphs, bold, italic, links and
-//! lists, and sends everything else as it was typed. Liquid values pass through untouched, so a customer's data is never
-//! read as Markdown.
+//! lists, and sends everything else as it was typed. Liquid values pass through untouched, so a customer's data is
+//! never read as Markdown.
 
 mod masks;
 

@@ -2,20 +2,11 @@
 //! names.
 
 /// What other products put around the name of a value.
-const DELIMITERS: [(&str, &str); 9] = [
-    ("<%= ", " %>"),
-    ("*|", "|*"),
-    ("*%7C", "%7C*"),
-    ("<%", "%>"),
-    ("%%", "%%"),
-    ("%", "%"),
-    ("[[", "]]"),
-    ("{$", "}"),
-    ("${", "}"),
-];
+const DELIMITERS: [(&str, &str); 8] =
+    [("<%= ", " %>"), ("*|", "|*"), ("<%", "%>"), ("%%", "%%"), ("%", "%"), ("[[", "]]"), ("{$", "}"), ("${", "}")];
 
-/// The elements from which other products make their links.
-const ELEMENTS: [&str; 3] = ["<unsubscribe>", "<webversion>", "<preferences>"];
+/// How the link elements of other products begin, and tags that an editor has percent-encoded in a link.
+const BEGINNINGS: [&str; 7] = ["<unsubscribe", "<webversion", "<preferences", "*%7C", "*%7c", "%2A%7C", "%7B%7B"];
 
 /// Shorter names also occur in percent-encoded URLs.
 const NAME_BYTES: std::ops::RangeInclusive<usize> = 3..=60;
@@ -25,7 +16,8 @@ pub(super) fn find(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let delimited = DELIMITERS.into_iter().flat_map(move |(open, close)| {
         text.match_indices(open).filter_map(move |(byte, _)| {
             let rest = &text[byte + open.len()..];
-            let after = rest[name_at(rest, "_.:-")?.len()..].strip_prefix(close)?;
+            let after =
+                rest[name_at(rest, if open == "*|" { "_.:-/" } else { "_.:-" })?.len()..].strip_prefix(close)?;
             // A single per cent sign also belongs to URLs, Liquid tags and the other delimiters.
             let is_part_of_more =
                 open == "%" && after.starts_with(|sign: char| sign.is_alphanumeric() || "%}>".contains(sign));
@@ -38,7 +30,11 @@ pub(super) fn find(text: &str) -> impl Iterator<Item = (usize, &str)> {
         let length = if bracket == "{" { in_braces(rest) } else { in_brackets(rest) }.filter(|_| !is_inside_other)?;
         Some((byte, &text[byte..=byte + length]))
     });
-    delimited.chain(single).chain(ELEMENTS.into_iter().flat_map(|element| text.match_indices(element)))
+    let begun = BEGINNINGS.into_iter().flat_map(|beginning| text.match_indices(beginning));
+    // Not the mailbox `<unsubscribe@shop.example>`.
+    let is_tag =
+        |(byte, found): &(usize, &str)| !found.starts_with('<') || text[byte + found.len()..].starts_with([' ', '>']);
+    delimited.chain(single).chain(begun.filter(is_tag))
 }
 
 /// Returns the length of the rest of `{first_name}`, `{contactfield=firstname}` or `{first_name, "there"}`.
@@ -55,7 +51,9 @@ fn in_brackets(text: &str) -> Option<usize> {
     let name = name_at(text, "_")?;
     let is_constant = name.contains('_') && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
     let is_known = ["unsubscribe", "firstname", "fname", "webversion"].iter().any(|it| name.eq_ignore_ascii_case(it));
-    if let Some(fallback) = text[name.len()..].strip_prefix(",fallback=") {
+    if let Some(fallback) =
+        text[name.len()..].strip_prefix(',').and_then(|it| it.trim_start().strip_prefix("fallback="))
+    {
         return fallback
             .bytes()
             .take(*NAME_BYTES.end())
