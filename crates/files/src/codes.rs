@@ -14,7 +14,10 @@ use super::{ColumnMapping, ColumnSummary, FileImport, FileOptions, ImportOpenErr
 
 /// The titles by which the column with the codes is recognised, in lower case and with only their letters. Each may be
 /// followed by `code`, and may be a plural.
-const TITLES: [&str; 8] = ["", "coupon", "voucher", "discount", "promo", "promotion", "gutschein", "rabatt"];
+#[rustfmt::skip]
+const TITLES: [&str; 12] = [
+    "", "coupon", "voucher", "discount", "promo", "promotion", "giftcard", "serial", "token", "pin", "gutschein", "rabatt",
+];
 
 /// The codes of a file.
 #[derive(Debug, Clone)]
@@ -111,8 +114,11 @@ fn is_header(first: &str, others: &[String]) -> Result<bool, ImportOpenError> {
     let has_digit = |text: &str| text.contains(|sign: char| sign.is_ascii_digit());
     let is_unlike = |other: &String| has_digit(other) && other.get(..3) != first.get(..3);
     let is_only_word = !has_digit(&first) && others.iter().all(is_unlike);
-    if others.is_empty() || (!is_only_word && others.iter().any(|other| resembles(&first, other))) {
+    if others.is_empty() {
         return Ok(false);
+    }
+    if others.iter().any(|other| resembles(&first, other)) {
+        return if is_only_word { Err(unclear(&first)) } else { Ok(false) };
     }
     let letters = first.replace(|sign: char| sign.is_ascii_digit(), "");
     if letters == first {
@@ -125,11 +131,15 @@ fn is_header(first: &str, others: &[String]) -> Result<bool, ImportOpenError> {
     if is_title(&letters) {
         return Ok(true);
     }
-    let first = one_line(&first, 60);
-    Err(ImportOpenError::Refused(format!(
+    Err(unclear(&first))
+}
+
+fn unclear(first: &str) -> ImportOpenError {
+    let first = one_line(first, 60);
+    ImportOpenError::Refused(format!(
         "the first line, `{first}`, does not look like the other codes: if it is a heading, name it as the column, and \
          otherwise add the heading `Code` above it"
-    )))
+    ))
 }
 
 /// Whether a text has the length and the separators of a code, and has small letters only if the code does.
@@ -163,6 +173,7 @@ mod tests {
         let asked = "the first line, `Spring27`, does not look like the other codes: if it is a heading, name it as the \
                      column, and otherwise add the heading `Code` above it";
         check("Spring27\nTEA-7KQ2\n", None, asked);
+        check("XKQPZM\nA7K2P9\n", None, &asked.replace("Spring27", "XKQPZM"));
         check("Spring27\nTEA-7KQ2\n", Some("Spring27"), "TEA-7KQ2");
         for title in [
             "Code",
@@ -190,7 +201,7 @@ mod tests {
         check("Name,Usage Limit Per Code\nA1,1\n", None, unnamed);
         check("Voucher,Currency Code\nA1,EUR\n", None, "A1");
         let repeated = "most values in the column `Promotion Code` repeat: expected a different code in each row";
-        check("Promotion Code,Serial\nSPRING,A1\nSPRING,B2\n", None, repeated);
+        check("Promotion Code,Number\nSPRING,A1\nSPRING,B2\n", None, repeated);
         check("Code\nA1\nB 2\n", None, "line 3: expected one code, without spaces");
         check("Code\n", None, "there are no codes: expected one on each line");
     }

@@ -29,7 +29,7 @@ pub(crate) struct ColumnSample {
 impl ColumnSample {
     /// Creates the sample of a column whose type is to be inferred.
     pub(crate) fn with_inference(mapping: &ColumnMapping) -> Self {
-        Self { examples: Vec::new(), inference: Some(TypeInference::new(is_amount(mapping))) }
+        Self { examples: Vec::new(), inference: Some(TypeInference::new(mapping.field_name())) }
     }
 
     pub(crate) fn add(&mut self, cell: &Value) {

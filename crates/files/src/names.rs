@@ -42,6 +42,11 @@ pub(crate) fn is_amount_name(field: &str) -> bool {
     field.ends_with("price")
 }
 
+/// Whether a field says how many of a product there are.
+pub(crate) fn is_quantity_name(field: &str) -> bool {
+    words(field).iter().any(|word| ["stock", "quantity", "qty", "inventory"].contains(&word.as_str()))
+}
+
 /// Whether the dates under this name need no year.
 pub(crate) fn is_birthday_name(name: &str) -> bool {
     fold(name).contains("birth")

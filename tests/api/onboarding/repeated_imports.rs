@@ -150,12 +150,14 @@ async fn a_column_about_one_topic_is_asked_about_and_read_as_its_header_says() {
     let shop = start("{kind: Topic, id: offers, default: subscribed}").await;
     for (command, text) in [
         ("customer import", "email,status,Offers\nada@x.org,subscribed,no"),
+        ("customer import", "email,status,metadata\nada@x.org,subscribed,\"{\"\"offers\"\":false}\""),
+        ("suppression import", "email,unsubscribed,Wants offers\nada@x.org,false,no"),
         ("suppression import", "email,unsubscribed,Topics\nada@x.org,false,none"),
     ] {
         let question = shop.caller.try_run(&format!("{command} {}", shop.file("a.csv", text))).await.unwrap_err();
         assert!(question.contains("may have opt-outs"), "{question}");
     }
-    let file = "user id,email,offers_opt_out\nada,ada@x.org,no\nben,ben@x.org,yes";
-    shop.import(file, "--status subscribed --topic news --map topic.offers=offers_opt_out").await;
+    let file = "user id,email,exclude_from_offers\nada,ada@x.org,no\nben,ben@x.org,yes";
+    shop.import(file, "--status subscribed --topic news --map topic.offers=exclude_from_offers").await;
     assert_eq!([shop.permitted("ada").await, shop.permitted("ben").await], ["news/email offers/email", "news/email"]);
 }

@@ -142,6 +142,8 @@ async fn the_usual_headers_fill_the_fields_that_baton_reads() {
         json!(["007", ["12", 250, "CZK", "https://s.example/7.png", "https://s.example/7"]])
     );
 
+    shop.caller.run(&format!("catalog upload teas {}", shop.file("stock.csv", "id,stock\n007,5\n008,sold out"))).await;
+    assert_eq!(shop.json("catalog list teas").await["items"][0]["fields"]["stock"], 5);
     for (price, currency) in [("9.00 €", "EUR"), ("$15", "$"), ("1 299 Kč", "CZK")] {
         let prices = shop.file("prices.csv", format!("id,price,currency\n007,{price},"));
         shop.caller.run(&format!("catalog upload teas {prices}")).await;

@@ -3,8 +3,10 @@
 use baton_files::contacts::PermissionHint;
 use baton_files::{ColumnQuestion, ColumnSummary, ImportOpenError};
 use baton_model::printable::one_line;
+use baton_wire::pb::v1 as pb;
 
-use crate::{CliError, CliExit};
+use super::paging::PAGE_SIZE;
+use crate::{CliError, CliExit, ClusterConnection};
 
 /// The table of columns, fields and examples.
 pub(super) fn table(columns: &[ColumnSummary]) -> String {
@@ -23,6 +25,13 @@ pub(super) fn questions(columns: &[ColumnSummary]) -> Vec<String> {
         Some(one_line(&text, 1_000))
     };
     columns.iter().filter_map(text).collect()
+}
+
+/// The ids of the published topics, by which a column about one of them is recognised.
+pub(super) async fn topics(connection: &ClusterConnection) -> Result<Vec<String>, CliError> {
+    let request = pb::ListDefinitionsRequest { kind: "Topic".to_owned(), page_size: PAGE_SIZE, ..Default::default() };
+    let listed = connection.client().ask(request, async |node, request| node.definitions().list(request).await).await?;
+    Ok(listed.definitions.into_iter().map(|topic| topic.id).collect())
 }
 
 /// Refuses an upload, and shows its columns and their questions.

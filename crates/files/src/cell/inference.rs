@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::number::{self, CellNumber};
 use super::time::{self, CellTime, CellTimeError};
 use super::{CellType, ColumnEvidence, DayOrder, DecimalSign, is_non_text_null_marker, scalar_text, trimmed};
+use crate::names::{is_amount_name, is_quantity_name};
 
 /// A longer number is an id, and a double would not hold it.
 const DIGITS_MAX: usize = 15;
@@ -23,6 +24,8 @@ const BOOLEANS: [&str; 6] = ["true", "false", "wahr", "falsch", "vrai", "faux"];
 pub(crate) struct TypeInference {
     /// A number may name its currency in letters.
     is_amount: bool,
+    /// The name of the field says that it has numbers, so one is enough.
+    expects_numbers: bool,
     numbers: u64,
     booleans: u64,
     dates: u64,
@@ -37,8 +40,9 @@ pub(crate) struct TypeInference {
 }
 
 impl TypeInference {
-    pub(crate) fn new(is_amount: bool) -> Self {
-        Self { is_amount, ..Self::default() }
+    pub(crate) fn new(field: &str) -> Self {
+        let is_amount = is_amount_name(field);
+        Self { is_amount, expects_numbers: is_amount || is_quantity_name(field), ..Self::default() }
     }
 
     pub(crate) fn add(&mut self, cell: &Value) {
@@ -91,7 +95,7 @@ impl TypeInference {
         if prevails(self.booleans) {
             return Some((CellType::Bool, false));
         }
-        if !self.has_codes && 2 * self.numbers > all {
+        if !self.has_codes && (2 * self.numbers > all || (self.expects_numbers && self.numbers > 0)) {
             let assumed = self.ambiguous_sign.filter(|sign| assumes_decimal_point && *sign == DecimalSign::Point);
             let sign = self.evidence.decimal().or(assumed);
             return Some((CellType::Number(sign), sign.is_none() && self.ambiguous_sign.is_some()));

@@ -31,7 +31,7 @@ pub struct ContactSettings {
     pub status: Option<ContactStatus>,
     /// The order of dates that their column leaves ambiguous.
     pub day_order: Option<DayOrder>,
-    /// The ids of the published topics. A column of yes and no with such a name needs a field.
+    /// The ids of the published topics. A column of yes and no whose header names one needs a field.
     pub topics: Vec<String>,
     /// How the files are read.
     pub file: FileOptions,
@@ -85,7 +85,7 @@ impl ContactFile {
             .chain(["address", "phone"])
             .collect();
         let mut import = FileImport::for_all_columns(stored, settings.file.clone(), &hints)?;
-        let nested = add_nested_columns(&mut import)?;
+        let nested = add_nested_columns(&mut import, &settings.topics)?;
         let names: Vec<_> = import.options.columns.iter().map(|mapping| mapping.source.clone()).collect();
         let vendor = Vendor::recognise(&names);
         let chosen = settings.meanings.iter().map(|(value, status)| (fold(value), *status));

@@ -14,7 +14,8 @@ use super::permission::is_about_leaving;
 use super::report::SentRow;
 use super::row::ContactRow;
 use super::{
-    ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus, RowCells, RowOutcome, SourceRow,
+    ContactColumn, ContactField, ContactFile, ContactImportReport, ContactSettings, ContactStatus, RowCells,
+    RowOutcome, SourceRow,
 };
 use crate::cell::CellType;
 use crate::{ColumnQuestion, ColumnSummary, ImportOpenError, ImportRowError, InputFile};
@@ -194,19 +195,20 @@ impl ContactImport {
     }
 
     /// What the user should know before they import.
-    pub fn notes(&self) -> Vec<&'static str> {
-        let mut notes: Vec<_> = self.files.iter().filter_map(|file| Some(file.vendor()?.1)).collect();
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes: Vec<_> = self.files.iter().filter_map(|file| Some(file.vendor()?.1.to_owned())).collect();
         notes.dedup();
-        let mut columns = self.files.iter().flat_map(|file| &file.columns);
-        if columns.any(|column| matches!(column.field, ContactField::Topic(_)) && is_about_leaving(&column.name)) {
-            notes.push(
-                "Where the header of a topic’s column speaks of an opt-out, yes means that the contact has left.",
-            );
-        }
+        let columns = self.files.iter().flat_map(|file| &file.columns);
+        let topics = columns.filter(|column| matches!(&column.field, ContactField::Topic(id) if id != ALL_TOPICS));
+        notes.extend(topics.map(|ContactColumn { name, .. }| {
+            let meaning = if is_about_leaving(name) { "has left" } else { "wants" };
+            format!("In the column “{name}”, yes means that the contact {meaning} the topic.")
+        }));
         if !self.has(&ContactField::CustomerId) {
             notes.push(
                 "Without a column of customer ids, a new customer’s id is their address. If your shop sends events, \
-                 add its ids, or have subscribers merged into their accounts.",
+                 add its ids, or have subscribers merged into their accounts."
+                    .to_owned(),
             );
         }
         if self.has(&ContactField::Phone)
@@ -214,7 +216,8 @@ impl ContactImport {
         {
             notes.push(
                 "Consent to a purpose covers all channels. For SMS, import the file again with a separate purpose \
-                 and a topic for SMS.",
+                 and a topic for SMS."
+                    .to_owned(),
             );
         }
         notes

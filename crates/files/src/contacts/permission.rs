@@ -19,6 +19,13 @@ const REFUSALS: [&str; 18] = [
     "bounce", "complain", "spam", "disabled", "abgemeld", "widerspruch", "désinscri", "désabonn",
 ];
 
+/// In the header of a topic's column, these words have the same effect.
+#[rustfmt::skip]
+const LEAVING_WORDS: [&str; 18] = [
+    "no", "without", "exclude", "excluded", "stop", "stopped", "mute", "muted", "pause", "paused", "remove", "removed",
+    "left", "cancelled", "canceled", "declined", "kein", "keine",
+];
+
 /// Under a header that has only these words, a yes is an agreement.
 #[rustfmt::skip]
 const AGREEMENT_WORDS: [&str; 52] = [
@@ -107,6 +114,16 @@ pub(super) fn is_about_preferences(header: &str) -> bool {
         || words(header).iter().any(|word| ["topic", "topics", "prefs"].contains(&word.as_str()))
 }
 
+/// Whether a column has yes or no, and a header that names one of the topics.
+pub(super) fn answers_topic(header: &str, values: &[PermissionValue], topics: &[String]) -> bool {
+    let header_words = words(header);
+    let is_named = |topic: &String| {
+        let topic_words = words(topic);
+        fold(topic) == fold(header) || header_words.windows(topic_words.len().max(1)).any(|it| it == topic_words)
+    };
+    values.iter().any(|value| matches!(value, PermissionValue::Answer(_))) && topics.iter().any(is_named)
+}
+
 /// Whether a yes under this header leaves a topic, as in `Offers opt-out`.
 pub(super) fn is_about_leaving(header: &str) -> bool {
     let words = words(header);
@@ -114,5 +131,6 @@ pub(super) fn is_about_leaving(header: &str) -> bool {
     let is_negated = words.iter().any(|word| word == "not" || word == "never") && !folded.contains("donot");
     // These may just as well be in the name of a topic.
     let mut parts = REFUSALS.iter().filter(|part| !["bounce", "spam", "dnc"].contains(part));
-    !is_negated && (parts.any(|part| folded.contains(part)) || words.first().is_some_and(|word| word == "no"))
+    !is_negated
+        && (parts.any(|part| folded.contains(part)) || words.iter().any(|word| LEAVING_WORDS.contains(&word.as_str())))
 }

@@ -1,15 +1,15 @@
 //! Gives each choice in a JSON object of preferences a column of its own, which is named by its path. Customer.io
-//! exports all topics in one such object. So does whatever looks like permission in an object of attributes.
+//! exports all topics in one such object. So does whatever looks like permission in any other object.
 
 use serde_json::Value;
 
-use super::permission::{PermissionHint, PermissionValue, is_about_preferences};
+use super::permission::{PermissionHint, PermissionValue, answers_topic, is_about_preferences};
 use crate::cell::{boolean, text};
 use crate::columns::COLUMNS_MAX;
 use crate::{ColumnMapping, FileImport, ImportOpenError, names};
 
-/// A header with one of these endings has an object of any attributes.
-const ATTRIBUTES: [&str; 5] = ["attributes", "attribs", "traits", "properties", "fields"];
+/// The search ends if so many rows have no object, unless a column is named as preferences.
+const ROWS_WITHOUT_OBJECT_MAX: usize = 1_000;
 
 /// How deep an object is searched, which also bounds objects that are written as strings in each other.
 const DEPTH_MAX: usize = 8;
@@ -23,18 +23,24 @@ pub(super) struct NestedColumn {
 }
 
 /// Finds the nested columns of a file, and appends a mapping for each.
-pub(super) fn add_nested_columns(import: &mut FileImport) -> Result<Vec<NestedColumn>, ImportOpenError> {
+pub(super) fn add_nested_columns(
+    import: &mut FileImport,
+    topics: &[String],
+) -> Result<Vec<NestedColumn>, ImportOpenError> {
     let columns = &import.options.columns;
-    let is_parent =
-        |name: &str| is_about_preferences(name) || ATTRIBUTES.iter().any(|it| names::fold(name).ends_with(it));
-    let parents: Vec<_> = (0..columns.len()).filter(|index| is_parent(&columns[*index].source)).collect();
+    let takes_all: Vec<_> = columns.iter().map(|column| is_about_preferences(&column.source)).collect();
+    let mut has_objects = takes_all.contains(&true);
     let mut nested = Vec::new();
-    for row in import.all_cells()?.flatten().take_while(|_| !parents.is_empty()) {
-        for &parent in &parents {
+    for (index, row) in import.all_cells()?.flatten().enumerate() {
+        if index == ROWS_WITHOUT_OBJECT_MAX && !has_objects {
+            break;
+        }
+        for (parent, cell) in row.values.iter().enumerate().take(columns.len()) {
             let mut paths = Vec::new();
-            let takes_all = is_about_preferences(&columns[parent].source);
-            visit_values(&object_in(&row.values[parent]), &mut Vec::new(), &mut |path, value| {
-                paths.extend((takes_all || looks_like_permission(&path.join("."), value)).then(|| path.to_vec()));
+            visit_values(&object_in(cell), &mut Vec::new(), &mut |path, value| {
+                has_objects = true;
+                let is_wanted = takes_all[parent] || looks_like_permission(&path.join("."), value, topics);
+                paths.extend(is_wanted.then(|| path.to_vec()));
             });
             for column in paths.into_iter().map(|path| NestedColumn { parent, path }) {
                 if !nested.contains(&column) {
@@ -48,6 +54,7 @@ pub(super) fn add_nested_columns(import: &mut FileImport) -> Result<Vec<NestedCo
             }
         }
     }
+    nested.sort_by_key(|column| column.parent);
     let name = |column: &NestedColumn| format!("{}.{}", columns[column.parent].source, column.path.join("."));
     let mappings: Vec<_> =
         nested.iter().map(name).map(|it| ColumnMapping::for_column(names::field_for(&it), &it)).collect();
@@ -72,8 +79,11 @@ pub(super) fn add_nested_cells(nested: &[NestedColumn], cells: &mut Vec<Value>) 
 
 /// Returns the object that a cell has, or else `null`.
 fn object_in(cell: &Value) -> Value {
-    let value = cell.as_str().map_or_else(|| Some(cell.clone()), |text| serde_json::from_str(text).ok());
-    value.filter(Value::is_object).unwrap_or_default()
+    match cell {
+        Value::String(text) if text.trim_start().starts_with('{') => serde_json::from_str(text).unwrap_or_default(),
+        Value::Object(_) => cell.clone(),
+        _ => Value::Null,
+    }
 }
 
 /// Visits each value in an object with its path. A string that has an object counts as that object.
@@ -88,7 +98,7 @@ fn visit_values(object: &Value, path: &mut Vec<String>, visit: &mut dyn FnMut(&[
     }
 }
 
-fn looks_like_permission(name: &str, value: &Value) -> bool {
+fn looks_like_permission(name: &str, value: &Value, topics: &[String]) -> bool {
     let value = text(value);
     let kind = match boolean::parse(&value) {
         Some(answer) => PermissionValue::Answer(answer),
@@ -96,5 +106,5 @@ fn looks_like_permission(name: &str, value: &Value) -> bool {
         None if value.starts_with(|sign: char| sign.is_ascii_digit()) => PermissionValue::Number,
         None => PermissionValue::Other,
     };
-    !value.is_empty() && PermissionHint::of(name, &[kind]).is_some()
+    !value.is_empty() && (PermissionHint::of(name, &[kind]).is_some() || answers_topic(name, &[kind], topics))
 }

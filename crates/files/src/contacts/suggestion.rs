@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use baton_model::language::Language;
 use baton_model::time::zone;
 
-use super::permission::{PermissionHint, PermissionValue, is_about_preferences};
+use super::permission::{PermissionHint, PermissionValue, answers_topic, is_about_preferences};
 use super::row::list;
 use super::vendor::GENERIC;
 use super::{ContactColumn, ContactField, ContactFile, ContactStatus};
@@ -154,9 +154,7 @@ impl ContactFile {
             mentions("sms") || mentions("phone") || words(name).iter().any(|word| word == "text" || word == "texts");
         let is_other_channel = (is_sms || mentions("whatsapp") || mentions("push")) && !mentions("mail");
         let has_dates = values.contains(&PermissionValue::Date);
-        let is_named_after_topic = hint.is_none()
-            && values.iter().any(|value| matches!(value, PermissionValue::Answer(_)))
-            && self.topics.iter().any(|topic| fold(topic) == fold(name));
+        let is_named_after_topic = hint.is_none() && answers_topic(name, &values, &self.topics);
         if hint == Some(PermissionHint::Topics) || is_named_after_topic || (column.is_nested && !values.is_empty()) {
             let hint = hint.filter(|it| *it == PermissionHint::Refusal).unwrap_or(PermissionHint::Topics);
             return (ContactField::trait_for(name), Some(ColumnQuestion::Permission(hint)));

@@ -237,7 +237,7 @@ fn field(column: &ColumnSummary, form: &PageUrl, documents: &[pb::Definition]) -
     for field in topics.chain(traits).chain(column.field.clone().try_into().ok()).chain([own.clone()]) {
         let label = match &field {
             ContactField::Topic(id) if id == ALL_TOPICS => "Unsubscribed, if no".to_owned(),
-            ContactField::Topic(id) => format!("Gets the topic “{}”", display_name(documents, "Topic", id)),
+            ContactField::Topic(id) => format!("Answer about the topic “{}”", display_name(documents, "Topic", id)),
             ContactField::Trait(name) if name == TAGS_TRAIT => "Tags, in place of the customer’s".to_owned(),
             ContactField::Trait(name) => format!("Trait “{name}”"),
             _ => continue,

@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 use crate::progress_bar::ImportProgressBar;
 use crate::verbs::by::by;
 use crate::verbs::columns::{self, questions};
-use crate::verbs::paging::PAGE_SIZE;
 use crate::{CliError, CliExit, ClusterConnection, CommandOutput};
 
 /// The most skipped rows that are listed. `--skipped` writes all of them.
@@ -73,11 +72,8 @@ impl ImportContactsArgs {
                 "choose another name",
             ));
         }
+        let mut import = self.open(columns::topics(connection).await?)?;
         let client = connection.client();
-        let request =
-            pb::ListDefinitionsRequest { kind: "Topic".to_owned(), page_size: PAGE_SIZE, ..Default::default() };
-        let topics = client.ask(request, async |node, request| node.definitions().list(request).await).await?;
-        let mut import = self.open(topics.definitions.into_iter().map(|topic| topic.id).collect())?;
         let names = async || {
             client
                 .ask(pb::ListEventNamesRequest::default(), async |node, request| {

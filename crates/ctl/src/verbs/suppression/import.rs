@@ -76,7 +76,7 @@ impl SuppressionImportArgs {
         let unreadable = |error| CliError::file(&self.file, &error);
         let stored = InputFile::open(&self.file).map_err(unreadable)?;
         let name = InputFile::import_name(std::slice::from_ref(&stored)).map_err(unreadable)?;
-        let source = SuppressionFile::open(stored, &self)?;
+        let source = SuppressionFile::open(stored, &self, crate::verbs::columns::topics(connection).await?)?;
         let mut tally = SuppressionTally::default();
         let mut batch = Vec::new();
         for row in source.file.rows().map_err(unreadable)? {

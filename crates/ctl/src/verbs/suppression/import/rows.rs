@@ -28,7 +28,11 @@ pub(super) struct SuppressionFile<'o> {
 }
 
 impl<'o> SuppressionFile<'o> {
-    pub(super) fn open(stored: InputFile, options: &'o SuppressionImportArgs) -> Result<Self, CliError> {
+    pub(super) fn open(
+        stored: InputFile,
+        options: &'o SuppressionImportArgs,
+        topics: Vec<String>,
+    ) -> Result<Self, CliError> {
         let time = ColumnMapping::for_item(&format!("status_time={}", options.time.as_deref().unwrap_or("time")))
             .map_err(|error| refused(error.to_string()))?;
         let mut columns = vec![time.clone()];
@@ -37,7 +41,7 @@ impl<'o> SuppressionFile<'o> {
         );
         let mut file = ContactFile::open(
             stored,
-            &ContactSettings { columns, file: options.file_options.clone(), ..ContactSettings::default() },
+            &ContactSettings { columns, topics, file: options.file_options.clone(), ..ContactSettings::default() },
         )?;
         let named = |name: &str| {
             file.find(name).ok_or_else(|| {
@@ -55,11 +59,13 @@ impl<'o> SuppressionFile<'o> {
         let is_channel_type = |value: &String| TYPES.contains(&value.to_lowercase().as_str());
         own_columns[0].take_if(|column| !file.columns[*column].examples.iter().any(is_channel_type));
         let is_contact_list = !options.all_rows && is_contact_list(&file, options.cause.is_some())?;
-        let topics = Some(ColumnQuestion::Permission(PermissionHint::Topics));
-        if let Some(column) = file.columns.iter().find(|column| is_contact_list && column.question == topics) {
+        let may_refuse = |question| {
+            matches!(question, Some(ColumnQuestion::Permission(PermissionHint::Topics | PermissionHint::Refusal)))
+        };
+        if let Some(column) = file.columns.iter().find(|column| is_contact_list && may_refuse(column.question)) {
             return Err(CliError::new(
                 CliExit::Refused,
-                format!("column `{}` may have opt-outs from single topics; nothing was imported", column.name),
+                format!("column `{}` may have opt-outs that would be left out; nothing was imported", column.name),
                 "use `baton customer import --status not-subscribed`, which asks about it, or remove the column",
             ));
         }
