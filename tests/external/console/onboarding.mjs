@@ -247,7 +247,7 @@ async function anOfferHasACodeAndWhatWasViewed() {
   await sees(page, "The pool spring has 1 code left");
   const review = page.url();
   await upload("TEA-1;10\r\nTEA-2;10\r\nTEA-3;10\r\n");
-  await sees(page, "Skipped 1 that a pool already has");
+  await sees(page, "Skipped 1 that a pool has or has given out");
   await page.goto(review);
   await press(page, "Send to 3 people");
   const [ada, ben] = [await emailOf("ada", "An offer"), await emailOf("ben", "An offer")];
