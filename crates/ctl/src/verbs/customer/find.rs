@@ -74,7 +74,8 @@ impl Holders {
     fn lines(&self) -> Vec<String> {
         let former = self.former.iter().map(|id| format!("{id} (former address)"));
         // A script that finds one customer reads the output as their id.
-        let sign_ups = self.sign_ups.iter().filter(|_| self.current.is_empty()).map(|id| format!("{id} (pending sign-up)"));
+        let sign_ups =
+            self.sign_ups.iter().filter(|_| self.current.is_empty()).map(|id| format!("{id} (pending sign-up)"));
         self.current.iter().cloned().chain(former).chain(sign_ups).collect()
     }
 }
